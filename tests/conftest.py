@@ -11,7 +11,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from mesosctl import lab
-from mesosctl.cli import COLLECT_AFTER
+from mesosctl.cli import GC_THRESHOLD
 from mesosctl.lab import ImageKind, Lab, Release, UserImage
 from mesosctl.lab.state import lab_state
 from tests import bystanders, needs, slow_parts
@@ -59,7 +59,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if config.args_source is pytest.Config.ArgsSource.TESTPATHS and not config.option.markexpr:
         config.option.markexpr = "not needs and not slow"  # a bare `pytest` is `make unit`
     _stop_ignoring_signals()
-    gc.set_threshold(COLLECT_AFTER)  # as it would be anyway once a test has run a command
+    gc.set_threshold(GC_THRESHOLD)  # as it would be anyway once a test has run a command
 
 
 def _stop_ignoring_signals() -> None:

@@ -34,7 +34,7 @@ sys.dont_write_bytecode = True
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab import ImageKind
-from mesosctl.lab.docker import INSTALL, DockerEngine
+from mesosctl.lab.docker import INSTALL_COMMAND, DockerEngine
 from mesosctl.lab.image import ensure_debian_image
 from mesosctl.lab.state import hold_machine_lock
 
@@ -106,7 +106,7 @@ def running_engine() -> DockerEngine:
 
     docker = DockerEngine()
     if not shutil.which("docker") or not docker.is_responding():
-        raise RefusedError("no Docker engine answers", fix=f"{INSTALL}, and start the engine")
+        raise RefusedError("no Docker engine answers", fix=f"{INSTALL_COMMAND}, and start the engine")
     return docker
 
 

@@ -42,19 +42,19 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.report import Result, Status
 from mesosctl.resources.program import Mode
 
-STEP_SECONDS = 900
+DEFAULT_STEP_TIMEOUT = 900
 ARGUMENTS = {
     "chapters": {"type": "list", "elements": "str", "default": []},
     "lost_roles": {"type": "bool", "default": False},
     "inventory": {"type": "str", "default": ""},
-    "step_timeout": {"type": "int", "default": STEP_SECONDS},
+    "step_timeout": {"type": "int", "default": DEFAULT_STEP_TIMEOUT},
     "look": {"type": "bool", "default": False},
     "shared": {"type": "bool"},
     "start": {"type": "bool", "default": False},
     "wait": {"type": "bool", "default": True},
     "request_restart": {"type": "bool", "default": False},
 }
-BEFORE_TURNS = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
+PRECEDE_ROLLING_RESTART = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
 """One component from the first task of each Ansible role that later restarts a service host by host.
 
 Such restarts do not work with Ansible's strategies `free` and `host_pinned`. When the action sees one of these
@@ -98,7 +98,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         """Raise RefusedError if restarts must follow an order, but the play's strategy lets hosts run independently."""
         strategy = internals.get_strategy(self)
         restarts_in_order = (
-            arguments["look"] or arguments["request_restart"] or BEFORE_TURNS & set(arguments["chapters"])
+            arguments["look"] or arguments["request_restart"] or PRECEDE_ROLLING_RESTART & set(arguments["chapters"])
         )
         if (
             restarts_in_order

@@ -27,7 +27,7 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.safety_checks.lost_hosts import LOST_HOSTS
 
 NEEDS_BOOTSTRAP = "needs-bootstrap"
-_WITH_BOOTSTRAP = (
+_USE_BOOTSTRAP_ADVICE = (
     "make this change with `mesosctl bootstrap`. The playbook mesosctl.cluster.inventory writes an inventory for it"
 )
 
@@ -50,7 +50,7 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
     """
     if survey.changes_members:
         for problem in zookeeper_members.find_refusals(survey.cluster, survey.ensembles):
-            yield replace(problem, fix=f"{_WITH_BOOTSTRAP}. Or change one server in each run")
+            yield replace(problem, fix=f"{_USE_BOOTSTRAP_ADVICE}. Or change one server in each run")
 
 
 def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
@@ -63,7 +63,7 @@ def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
 
     if principal.find_former_principal(cluster, facts) is not None:
         what = "Marathon would get another principal, and Apache's masters would refuse it until all agents restart"
-        yield Problem(NEEDS_BOOTSTRAP, marathon_hosts, what, _WITH_BOOTSTRAP, may_be_accepted=True)
+        yield Problem(NEEDS_BOOTSTRAP, marathon_hosts, what, _USE_BOOTSTRAP_ADVICE, may_be_accepted=True)
 
 
 def _check_lost_hosts(survey: SurveyedRun) -> Iterator[Problem]:

@@ -40,12 +40,12 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.setup import proxy
 from mesosctl.problems.accepted import Accepted
 from mesosctl.resources.program import STATE_DIR, Mode
-from mesosctl.resources.types import Command, Resource, Service, is_shared
+from mesosctl.resources.types import Command, Resource, Service, concerns_foreign_service
 from mesosctl.settings.mask import Mask
 from mesosctl.support.text import host_list
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.components import list_removal_modules
-from mesosctl.tasks.identity import SERVERS
+from mesosctl.tasks.identity import SERVER_ROLES
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.record import cache, revision
@@ -93,7 +93,7 @@ class Part:
 
     def select_resources(self, resources: Sequence[Resource]) -> list[Resource]:
         """Return the selected resources, with their services adjusted to this part's options."""
-        chosen = [item for item in resources if self.shared is None or is_shared(item) is self.shared]
+        chosen = [item for item in resources if self.shared is None or concerns_foreign_service(item) is self.shared]
         if self.requests_restart:
             return [_make_restart_request(item.name) for item in chosen if isinstance(item, Service)]
         return [self._adjust_service(item) if isinstance(item, Service) else item for item in chosen]
@@ -162,7 +162,7 @@ class HostComponents:
             request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
 
         applied = self._run(request, cluster, facts, package_removals.allow_predicted_removals(declared, facts))
-        self._note_progress(request, admission, host, facts)
+        self._remember_updated_master(request, admission, host, facts)
         return applied
 
     def remove_lost_roles(self, request: Request) -> Done:
@@ -227,7 +227,7 @@ class HostComponents:
 
         # `admission.packages` has a key for each host that answered the survey.
         was_unreachable = self.name not in admission.packages
-        if was_unreachable or _is_overtaken(admission, facts):
+        if was_unreachable or _has_record_changed(admission, facts):
             admission = self.gate.get_admission(instead_of=admission)
         if self.name not in admission.packages:
             raise MesosctlError("it did not answer the survey, so it was not checked", fix="run the playbook again")
@@ -258,7 +258,7 @@ class HostComponents:
         Other hosts get the record only after a server. Otherwise the record, and the cluster's id with it, could be
         lost together with the control machine.
         """
-        if host.roles & SERVERS:
+        if host.roles & SERVER_ROLES:
             self.gate.memory.put("a server has the record", True)
         surveyed_record = admission.cluster.record
         return bool((surveyed_record and surveyed_record.revision) or self.gate.memory.get("a server has the record"))
@@ -298,7 +298,7 @@ class HostComponents:
             )
         return not refusing
 
-    def _note_progress(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
+    def _remember_updated_master(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
         """Remember that a master has been updated, which the later tasks for the agents need to know."""
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
@@ -358,7 +358,7 @@ def _collect_resources(names: Sequence[str], cluster: Cluster, host: str, facts:
     return [item for name in names for item in tasks.module_of(name).resources(cluster, cluster.host(host), facts)]
 
 
-def _is_overtaken(admission: Admission, facts: Facts) -> bool:
+def _has_record_changed(admission: Admission, facts: Facts) -> bool:
     """Return whether a host's copy of the record shows that another run has changed the cluster since the survey."""
     stored, surveyed, planned = facts.record.copy, admission.cluster.record, admission.next_record
     return bool(stored and surveyed and stored.revision > surveyed.revision and stored != planned)

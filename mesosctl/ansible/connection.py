@@ -20,9 +20,9 @@ from mesosctl.ansible import internals
 from mesosctl.errors import MesosctlError
 
 NOT_ROOT = "mesosctl: not root"
-AS_ROOT = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
+ROOT_CHECK = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
 
-ABOUT_THE_LOGIN = ("ESTABLISH ", "SSH: ", "Escalation ")
+LOGIN_LOG_PREFIXES = ("ESTABLISH ", "SSH: ", "Escalation ")
 """The prefixes of Ansible's log messages about logging in. They help to debug a connection, and quote no data."""
 
 
@@ -39,7 +39,7 @@ class BorrowedConnection:
         own failures in its output, so a non-zero status raises MesosctlError only if there is no output: then the
         program never ran.
         """
-        status, stdout, stderr = self._pipe_to_shell(AS_ROOT + program)
+        status, stdout, stderr = self._pipe_to_shell(ROOT_CHECK + program)
         if stdout.startswith(NOT_ROOT):
             raise MesosctlError("Ansible is not root on this host", fix="set `become: true` for the play, or -b")
         if status != 0 and not stdout.strip():
@@ -117,7 +117,7 @@ class _DataHidden:
 
 
 def _is_about_the_login(message: object) -> bool:
-    return isinstance(message, str) and message.startswith(ABOUT_THE_LOGIN)
+    return isinstance(message, str) and message.startswith(LOGIN_LOG_PREFIXES)
 
 
 _DATA_HIDDEN = _DataHidden()

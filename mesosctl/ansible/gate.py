@@ -150,7 +150,7 @@ class Gate:
         ):
             context, survey = checked.context, checked.surveyed_run
             former = self._find_former_members(context)
-            _check_limits_of_roles(context, survey, former)
+            _refuse_what_needs_bootstrap(context, survey, former)
             _announce_side_effects(context)
 
         admission_id = secrets.token_hex(8)
@@ -202,7 +202,7 @@ class Gate:
             self.warn(note)
 
 
-def _check_limits_of_roles(context: ClusterReader, survey: SurveyedRun, former: Mapping[Host, Facts]) -> None:
+def _refuse_what_needs_bootstrap(context: ClusterReader, survey: SurveyedRun, former: Mapping[Host, Facts]) -> None:
     """Raise RefusedError for what `bootstrap` can do safely, and the tasks of a playbook cannot."""
     refuse(beyond_the_roles.find_refusals(context, survey), context.accepted)
     refuse(_check_former_agents(context, former), context.accepted)
@@ -315,7 +315,7 @@ def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -
         facts |= {host.name: context.facts[host.name] for host in without_agent if host.name in context.facts}
 
     problems = agents.find_refusals(replace(cluster, hosts=(*cluster.hosts, *former)), facts)
-    return (problem for problem in problems if problem.id == agents.REMOVED.id)
+    return (problem for problem in problems if problem.id == agents.ROLE_REMOVED.id)
 
 
 def describe_new_secrets(cluster: Cluster) -> str:

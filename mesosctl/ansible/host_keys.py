@@ -24,13 +24,13 @@ PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa
 
 With the same order here, `mesosctl hosts trust` later stores the same key.
 """
-OWN = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
+PRINT_SSHD_KEYS = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
 for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
 	if [ -f "$_key.pub" ]; then tell key "$(cat "$_key.pub")"; fi
 done
 """
 """Shell code that prints the public host keys of the host's own sshd. `tell NAME VALUE` prints a named value."""
-KNOWN = (
+PRINT_KNOWN_HOSTS = (
     f"""sed -n "/^# BEGIN mesosctl nodes$/,/^# END mesosctl nodes$/s/^[^#]/$n known &/p" {KNOWN_HOSTS} 2>/dev/null\n"""
 )
 """Shell code that prints the lines that mesosctl has written to the host's known_hosts file.
@@ -42,7 +42,7 @@ Each line is printed as `tell` would print a value named `known`. `$n` is a nonc
 def read_own_keys(context: ClusterReader) -> dict[str, str]:
     """Return the preferred host key of each selected host, by name, or "" if it has no public key file."""
     with context.open_run() as run:
-        answers = probe.ask(run, "host keys", lambda host: OWN)
+        answers = probe.ask(run, "host keys", lambda host: PRINT_SSHD_KEYS)
     return {name: _pick_preferred_key(answer) for name, answer in answers.items()}
 
 
@@ -61,7 +61,7 @@ def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execut
     """
     known: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):
-        known = _ask(KNOWN, execute).pairs("known")
+        known = _ask(PRINT_KNOWN_HOSTS, execute).pairs("known")
 
     def keys_of(host: Host) -> tuple[str, ...]:
         if key := read_keys.get(host.name):

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError
-from mesosctl.model import GIVEN_ROLES, DeclaredCluster, Host, Secret
+from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Secret
 from mesosctl.model.known_hosts import known_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
@@ -23,7 +23,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, get_ssh_destination
 from mesosctl.transport.host_keys import TrustedKeys
 
-GROUPS = {component.role: component.group for component in COMPONENTS if component.role in GIVEN_ROLES}
+GROUPS = {component.role: component.group for component in COMPONENTS if component.role in LISTED_ROLES}
 """The Ansible group for each role that a host can have in the cluster, such as master or agent.
 
 Each group is named after the Ansible role that sets its hosts up.

@@ -35,9 +35,9 @@ VARIABLES = {
     "become_pass": ("ansible_sudo_pass", "ansible_become_pass", "ansible_become_password"),
 }
 """The variables that can set each of Ansible's options, in order of precedence."""
-ARGUMENTS = ("ssh_args", "ssh_common_args", "ssh_extra_args")
+SSH_ARGUMENT_OPTIONS = ("ssh_args", "ssh_common_args", "ssh_extra_args")
 """The options of Ansible that hold extra arguments for the command `ssh`."""
-OVER_SSH = ("ssh", "smart", "paramiko", "paramiko_ssh")
+SSH_CONNECTION_PLUGINS = ("ssh", "smart", "paramiko", "paramiko_ssh")
 
 SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
 """The flags of ssh(1), in the notation of getopt."""
@@ -52,7 +52,7 @@ class Login:
         self._variables = variables
         self._configured = configured
         self.destination = self.option("host") or name
-        self._arguments = _parse_ssh_arguments(" ".join(self.option(option) for option in ARGUMENTS))
+        self._arguments = _parse_ssh_arguments(" ".join(self.option(option) for option in SSH_ARGUMENT_OPTIONS))
 
     def option(self, name: str) -> str:
         """Return the value of one of Ansible's options for this host, or "" if it has none."""
@@ -61,7 +61,7 @@ class Login:
 
     @property
     def is_over_ssh(self) -> bool:
-        return (self.option("connection") or "ssh").rpartition(".")[2] in OVER_SSH
+        return (self.option("connection") or "ssh").rpartition(".")[2] in SSH_CONNECTION_PLUGINS
 
     def get_route_settings(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
         """Return the `ssh` settings that are the same for every operator: user, port, and if needed address and jump.

@@ -32,7 +32,7 @@ _KEY = Fernet.generate_key()
 
 Ansible imports this module before it forks its workers, which is why all workers have the same key.
 """
-_RUN = secrets.token_hex(8)
+_RUN_TOKEN = secrets.token_hex(8)
 """A random value that makes the file names of this playbook run differ from those of any other."""
 
 
@@ -103,7 +103,7 @@ class RunMemory:
             yield
 
     def _path(self, name: str) -> Path:
-        digest = hashlib.sha256(f"{_RUN}{self.scope}/{name}".encode()).hexdigest()
+        digest = hashlib.sha256(f"{_RUN_TOKEN}{self.scope}/{name}".encode()).hexdigest()
         return self.folder / f"mesosctl-{digest[:32]}"
 
 

@@ -38,7 +38,7 @@ from mesosctl.model import Cluster, Host
 
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 """The id of this playbook run. All tasks have the same, because Ansible imports this module before it forks them."""
-UNDEFINED = (AnsibleUndefinedVariable, UndefinedError)
+UNDEFINED_VARIABLE_ERRORS = (AnsibleUndefinedVariable, UndefinedError)
 
 
 def open_run_memory() -> RunMemory:
@@ -74,7 +74,7 @@ class Playbook:
         return Gate(
             read=self.load_cluster,
             connect=self.make_transport,
-            is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._selected,
+            is_selected=lambda cluster, host: self.ansible_name(cluster, host) in self._hosts_within_limit,
             memory=self._memory.within(f"{writes} {accepted_ids}"),
             warn=self.warnings.append,
             run_id=RUN_ID,
@@ -127,7 +127,7 @@ class Playbook:
     def name_in_cluster(self, name: str) -> str:
         """Return the name in the cluster of the host that Ansible knows by this name."""
         # `mesosctl_host.name` may depend on Ansible's facts, which are gathered only for the cluster's hosts.
-        with suppress(*UNDEFINED):
+        with suppress(*UNDEFINED_VARIABLE_ERRORS):
             return variables.host_name(name, self._hostvars[name])
         return name
 
@@ -182,7 +182,7 @@ class Playbook:
 
         If that variable or a host's `mesosctl_host` refers to Ansible's facts, the facts are gathered first.
         """
-        with suppress(*UNDEFINED):
+        with suppress(*UNDEFINED_VARIABLE_ERRORS):
             return self._evaluate_settings()
 
         # A variable is undefined, which may be a fact. Gather the facts, once for all tasks, and try again.
@@ -257,12 +257,12 @@ class Playbook:
         ansible_names = {}
         for name in set(self._all_hosts) - set(self._members.values()):
             ansible_names[self.name_in_cluster(name)] = name
-            with suppress(*UNDEFINED):
+            with suppress(*UNDEFINED_VARIABLE_ERRORS):
                 ansible_names[variables.host_address(name, self._hostvars[name])] = name
         return ansible_names
 
     @cached_property
-    def _selected(self) -> frozenset[str]:
+    def _hosts_within_limit(self) -> frozenset[str]:
         return internals.list_hosts_within_limit(self._action)
 
     @property

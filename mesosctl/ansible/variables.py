@@ -27,11 +27,11 @@ from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
 from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import GIVEN_ROLES, NOTHING, DeclaredCluster
+from mesosctl.model import LISTED_ROLES, NOTHING, DeclaredCluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.references import PLAIN_TEXT
+from mesosctl.settings.references import PLAIN_TEXT_WARNING
 from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.text import list_some, plural, printable_line
 from mesosctl.tasks.components import COMPONENTS
@@ -39,15 +39,15 @@ from mesosctl.tasks.components import COMPONENTS
 SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"
 GROUPS = "mesosctl_groups"
-NAME = "mesos"
+DEFAULT_CLUSTER_NAME = "mesos"
 """The cluster's name if `mesosctl_cluster` does not set one."""
-_GROUPED = tuple(component for component in COMPONENTS if component.role in GIVEN_ROLES)
+_COMPONENTS_WITH_GROUP = tuple(component for component in COMPONENTS if component.role in LISTED_ROLES)
 """The parts of the stack, such as ZooKeeper, whose hosts are listed in an Ansible group. Each has a `role`."""
-_HOST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
+_HOST_LIST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
 """The keys with which an inventory file lists hosts. `mesosctl_cluster` must not have them."""
 
 Variables = Mapping[str, Any]
-Places = list[tuple[nodes.Mark, KeyPath]]
+KeyPositions = list[tuple[nodes.Mark, KeyPath]]
 """The position in a YAML text of each key and value, with its path, in the order of the text."""
 
 
@@ -84,7 +84,7 @@ def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict
     if not isinstance(renamed, Mapping):
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
 
-    names = {component.group: component.group for component in _GROUPED}
+    names = {component.group: component.group for component in _COMPONENTS_WITH_GROUP}
     for standard, custom in renamed.items():
         if standard not in names:
             raise InventoryError("unknown group", where=f"{GROUPS}.{standard}", fix=_describe_groups())
@@ -113,7 +113,7 @@ def read_declaration(
     Raises InventoryError with all problems.
     """
     document = build_document(settings, groups, variables, configured)
-    members = {name for component in _GROUPED for name in groups.get(component.group, ())}
+    members = {name for component in _COMPONENTS_WITH_GROUP for name in groups.get(component.group, ())}
     without_role = {} if host in members else {host_name(host, variables[host]): host_address(host, variables[host])}
 
     loaded, positions = _load_document(document, folder, without_role)
@@ -122,7 +122,7 @@ def read_declaration(
 
     # Do not warn about secrets in plain text. They come from Ansible Vault, and are decrypted only in this document.
     warnings = tuple(
-        _describe_problem(warning, positions) for warning in loaded.warnings if warning.message != PLAIN_TEXT
+        _describe_problem(warning, positions) for warning in loaded.warnings if warning.message != PLAIN_TEXT_WARNING
     )
     return Declared(loaded.cluster, warnings)
 
@@ -150,12 +150,12 @@ def as_inventory(
 
     # The loader warns about each secret in plain text, so its warnings tell where the secrets are.
     secret_paths = [
-        _find_problem_path(warning, positions) for warning in loaded.warnings if warning.message == PLAIN_TEXT
+        _find_problem_path(warning, positions) for warning in loaded.warnings if warning.message == PLAIN_TEXT_WARNING
     ]
     portable.refer_to_secrets(document, secret_paths, loaded.cluster.proxy)
     document = portable.rebase_paths(document, loaded.files, folder.absolute(), target)
 
-    members = dict.fromkeys(name for component in _GROUPED for name in groups.get(component.group, ()))
+    members = dict.fromkeys(name for component in _COMPONENTS_WITH_GROUP for name in groups.get(component.group, ()))
     logins = {host_name(name, variables[name]): Login(name, variables[name], configured) for name in members}
     portable.add_logins(document, logins)
     return Exported(_dump_yaml(document), _describe_login_obstacles(document, logins))
@@ -170,7 +170,7 @@ def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Log
     return tuple(f"{list_some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
 
 
-def _make_inventory_error(loaded: Loaded, positions: Places) -> InventoryError:
+def _make_inventory_error(loaded: Loaded, positions: KeyPositions) -> InventoryError:
     problems = "\n".join(_describe_problem(problem, positions) for problem in loaded.errors)
     return InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
 
@@ -188,7 +188,7 @@ def build_document(
     """
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
-    for key in _HOST_KEYS:
+    for key in _HOST_LIST_KEYS:
         if key in settings:
             raise InventoryError(
                 "the hosts come from Ansible's groups",
@@ -197,7 +197,7 @@ def build_document(
             )
 
     roles: dict[str, list[str]] = {}
-    for component in _GROUPED:
+    for component in _COMPONENTS_WITH_GROUP:
         for name in groups.get(component.group, ()):
             roles.setdefault(name, []).append(str(component.role))
 
@@ -212,7 +212,7 @@ def build_document(
             )
         hosts[name_in_cluster] = _build_host_entry(name, variables[name], roles[name], configured, settings.get("ssh"))
 
-    document: dict[str, Any] = _to_plain_data({"name": NAME, **settings, "hosts": hosts})
+    document: dict[str, Any] = _to_plain_data({"name": DEFAULT_CLUSTER_NAME, **settings, "hosts": hosts})
     return document
 
 
@@ -222,7 +222,7 @@ def _dump_yaml(document: dict[str, Any]) -> str:
 
 def _load_document(
     document: dict[str, Any], folder: Path, without_role: Mapping[str, str], *, require_secrets: bool = True
-) -> tuple[Loaded, Places]:
+) -> tuple[Loaded, KeyPositions]:
     """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
 
     `without_role` has the address, by name, of each host that is to be added without a role.
@@ -265,7 +265,7 @@ def host_address(name: str, variables: Variables) -> str:
 
 
 def _describe_groups() -> str:
-    return f"the groups are {', '.join(component.group for component in _GROUPED)}"
+    return f"the groups are {', '.join(component.group for component in _COMPONENTS_WITH_GROUP)}"
 
 
 def _to_plain_data(value: Any) -> Any:
@@ -277,7 +277,7 @@ def _to_plain_data(value: Any) -> Any:
     return json.loads(json.dumps(value, default=str))
 
 
-def _locate_keys(text: str) -> Places:
+def _locate_keys(text: str) -> KeyPositions:
     """Return the position and the path of every key and value in a YAML text, sorted by position."""
     root = parse_yaml(text, lambda mark, message: None)
     return sorted(_walk(root, ())) if root else []
@@ -295,13 +295,13 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
             yield from _walk(item, (*path[:-1], f"{path[-1]}[{index}]"))
 
 
-def _find_problem_path(problem: InventoryProblem, positions: Places) -> KeyPath:
+def _find_problem_path(problem: InventoryProblem, positions: KeyPositions) -> KeyPath:
     """Return the path of the key or value at a problem's position, which is the last that begins there or before."""
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for position, path in reversed(positions) if position <= mark), ())
 
 
-def _describe_problem(problem: InventoryProblem, positions: Places) -> str:
+def _describe_problem(problem: InventoryProblem, positions: KeyPositions) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
     path = _find_problem_path(problem, positions)
     # A problem points at a host as a whole in two cases. Either the host's name is wrong, or its ZooKeeper id is

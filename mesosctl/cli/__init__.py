@@ -24,7 +24,7 @@ import click
 from mesosctl import __version__
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 
-COLLECT_AFTER = 50_000
+GC_THRESHOLD = 50_000
 """How many new objects trigger Python's garbage collector.
 
 Commands are short and leave little garbage. With Python's default, a run over many hosts spends a tenth of its CPU time
@@ -121,7 +121,7 @@ EVERYDAY = {
     "Get started": ("init", "dev"),
 }
 """The commands that `--help` lists, under their headings. `--help-all` lists those in `GROUPS`."""
-LISTS_ALL = "mesosctl.lists_all"
+HELP_ALL_KEY = "mesosctl.lists_all"
 """The key in click's `meta` that is set when `--help-all` was given."""
 
 SYNONYMS = {"apply": "bootstrap", "start": "start-cluster", "stop": "stop-cluster"}
@@ -189,7 +189,7 @@ class LazyGroup(click.Group):
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of commands for the help: the everyday ones, or all of them for `--help-all`."""
-        lists_all = ctx.meta.get(LISTS_ALL, False)
+        lists_all = ctx.meta.get(HELP_ALL_KEY, False)
         sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
         width = max(map(len, COMMANDS))
         help_lines = {name: help_line for name, (_, help_line) in COMMANDS.items()}
@@ -203,7 +203,7 @@ class LazyGroup(click.Group):
 
 def _print_all_commands(ctx: click.Context, param: click.Parameter, is_given: bool) -> None:
     if is_given and not ctx.resilient_parsing:
-        ctx.meta[LISTS_ALL] = True
+        ctx.meta[HELP_ALL_KEY] = True
         click.echo(ctx.get_help(), color=ctx.color)
         ctx.exit()
 
@@ -241,12 +241,12 @@ def root() -> None:
     context.with_resource(share_prompts(keyboard.read_secret if keyboard.is_attended() else None))
 
 
-def collect_less_garbage() -> None:
+def reduce_garbage_collection() -> None:
     """Make Python spend less time on garbage collection.
 
     Call this before importing a command, because most objects are created during that import.
     """
-    gc.set_threshold(COLLECT_AFTER)
+    gc.set_threshold(GC_THRESHOLD)
     # Otherwise Python searches all classes and modules for garbage when it exits.
     atexit.register(gc.freeze)
 
@@ -257,7 +257,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
     This is the entry point of the `mesosctl` program. It turns every kind of exception into a message on standard
     error.
     """
-    collect_less_garbage()
+    reduce_garbage_collection()
     arguments = _translate_help_and_version(sys.argv[1:] if arguments is None else list(arguments))
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):

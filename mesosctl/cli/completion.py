@@ -10,7 +10,7 @@ from click.shell_completion import get_completion_class
 
 from mesosctl.cli.screen import echo
 
-WHERE = {
+INSTALL_COMMANDS = {
     "bash": "mesosctl completion bash > /etc/bash_completion.d/mesosctl",
     "zsh": "mesosctl completion zsh > /usr/local/share/zsh/site-functions/_mesosctl",
     "fish": "mesosctl completion fish > ~/.config/fish/completions/mesosctl.fish",
@@ -18,8 +18,8 @@ WHERE = {
 """For each supported shell, the command that installs its script."""
 
 
-@click.command(epilog="For instance: " + WHERE["bash"])
-@click.argument("shell", type=click.Choice(list(WHERE)))
+@click.command(epilog="For instance: " + INSTALL_COMMANDS["bash"])
+@click.argument("shell", type=click.Choice(list(INSTALL_COMMANDS)))
 def completion(shell: str) -> None:
     """Print the shell completion script."""
     completion_class = get_completion_class(shell)

@@ -41,7 +41,7 @@ def connect(
     If neither a URL nor an inventory is found, it uses the local cluster that `mesosctl dev` runs.
     """
     selection = MarathonSelection(url=url, inventory=inventory, user=user, ca_file=ca_file, via_ssh=via_ssh)
-    return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev)
+    return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev_cluster)
 
 
 def announce_cluster(connection: ClusterConnection) -> None:
@@ -67,7 +67,7 @@ def open_host_session(
     return session
 
 
-def _find_dev() -> LocalCluster | None:
+def _find_dev_cluster() -> LocalCluster | None:
     """Return the cluster of `mesosctl dev`, or None if it is not running."""
     from mesosctl import dev
 

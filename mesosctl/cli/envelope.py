@@ -22,7 +22,7 @@ from mesosctl.cli.common import output_option
 from mesosctl.cli.screen import OWES_DOCUMENT, Fields, render, text_aside
 from mesosctl.errors import ExitCode, MesosctlError
 
-_ACTION = "mesosctl.action"
+_ACTION_KEY = "mesosctl.action"
 """The key in click's `meta` for the value of the field `action`. It is set only if the document was requested."""
 RESULTS = {
     ExitCode.OK: "ok",
@@ -52,7 +52,7 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
             if output == "text":
                 return as_text(**arguments)
             context = click.get_current_context()
-            context.meta.update({OWES_DOCUMENT: context, _ACTION: action})
+            context.meta.update({OWES_DOCUMENT: context, _ACTION_KEY: action})
             # `text_aside` sends the text to standard error. `dict` serves as a function that returns no extra fields.
             with text_aside(), reporting_errors(dict):
                 return conclude(as_text(**arguments), dict)
@@ -65,7 +65,7 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
 def is_requested() -> bool:
     """Return whether the current command has `with_output_document`, and the user has asked for its document."""
     context = click.get_current_context(silent=True)
-    return context is not None and _ACTION in context.meta
+    return context is not None and _ACTION_KEY in context.meta
 
 
 def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None = None) -> ExitCode:
@@ -110,7 +110,7 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
 
     # By default, the action is the command's path without the leading `mesosctl`. `plan` is always a dry run.
     envelope = {
-        "action": command_context.meta.get(_ACTION) or command_context.command_path.partition(" ")[2],
+        "action": command_context.meta.get(_ACTION_KEY) or command_context.command_path.partition(" ")[2],
         "dry_run": command_context.params.get("dry_run", command_context.info_name == "plan"),
         "result": RESULTS.get(code, "failed"),
         "error": _make_error_fields(error) if error else None,

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 
-POLL = 0.1
+POLL_SECONDS = 0.1
 """How long `read_secret` waits for input before it checks again whether the command was interrupted."""
 
 Pause = Callable[[], AbstractContextManager[None]]
@@ -63,7 +63,7 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
 
         # File descriptor 0 is standard input, which is the terminal.
         while not is_interrupted() and threading.main_thread().is_alive():
-            if select.select([0], [], [], POLL)[0]:
+            if select.select([0], [], [], POLL_SECONDS)[0]:
                 return os.read(0, 4096).decode(errors="replace").rstrip("\r\n")
     return ""
 

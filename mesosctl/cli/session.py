@@ -151,7 +151,7 @@ class Session(Events):
 
     def _identify_cluster(self, *, dry_run: bool) -> None:
         """Make sure that this machine knows which cluster it works on, and print its name before a real run."""
-        self._separate_from_namesake()
+        self._ensure_own_state_folder()
 
         # Gathering facts needs the cluster's name and the hosts' SSH keys. If they are missing here, the servers may
         # know them.
@@ -191,7 +191,7 @@ class Session(Events):
         """
         from mesosctl.inspection.catch_up import catch_up, is_behind
 
-        self._separate_from_namesake()
+        self._ensure_own_state_folder()
         if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
             return None
 
@@ -200,7 +200,7 @@ class Session(Events):
             self.reload()
         return newest
 
-    def _separate_from_namesake(self) -> None:
+    def _ensure_own_state_folder(self) -> None:
         """Give the cluster its own local folder for keys and passwords, if it shares its name with another cluster."""
         from mesosctl.inspection.catch_up import separate_state_folder
 

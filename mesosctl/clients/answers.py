@@ -42,7 +42,7 @@ class Verbatim(Generic[Struct]):
 
 
 @frozen()
-class ShownSpec:
+class AppOrPod:
     """An app or a pod as Marathon reports it, with its definition and its current state.
 
     `answer` is the decoded struct, and `document` is the original JSON.
@@ -69,7 +69,7 @@ class ShownSpec:
 
 
 # The base class of the structs whose JSON fields are in camel case.
-class _Lenient(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+class _CamelCaseStruct(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     pass
 
 
@@ -79,7 +79,7 @@ class MarathonConfigAnswer(msgspec.Struct, frozen=True, kw_only=True):
     mesos_leader_ui_url: str | None = None
 
 
-class InfoAnswer(_Lenient, frozen=True, kw_only=True):
+class InfoAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """The response of `/v2/info`."""
 
     buildref: str = ""
@@ -90,7 +90,7 @@ class InfoAnswer(_Lenient, frozen=True, kw_only=True):
     """The JSON of a `marathon_model.Setup`. Only mesosctl's own Marathon sends it, since release 0.2."""
 
 
-class ActionAnswer(_Lenient, frozen=True, kw_only=True):
+class ActionAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     action: str = ""
     """The kind of action, such as `StartApplication` or `ScalePod`."""
     app: str = ""
@@ -101,11 +101,11 @@ class ActionAnswer(_Lenient, frozen=True, kw_only=True):
         return self.app or self.pod
 
 
-class StepAnswer(_Lenient, frozen=True, kw_only=True):
+class StepAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     actions: tuple[ActionAnswer, ...] = ()
 
 
-class DeploymentAnswer(_Lenient, frozen=True, kw_only=True):
+class DeploymentAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """A deployment in progress."""
 
     id: str
@@ -128,27 +128,27 @@ class DeploymentAnswer(_Lenient, frozen=True, kw_only=True):
         return tuple(action.target for action in actions if action.action in ("StartApplication", "StartPod"))
 
 
-class QueuedSpec(_Lenient, frozen=True, kw_only=True):
+class QueuedSpec(_CamelCaseStruct, frozen=True, kw_only=True):
     """The app or pod to which an item of the launch queue belongs."""
 
     id: str = ""
 
 
-class QueueDelay(_Lenient, frozen=True, kw_only=True):
+class QueueDelay(_CamelCaseStruct, frozen=True, kw_only=True):
     """The back-off after crashes, during which no instance is launched. `overdue` is true if there is no such wait."""
 
     time_left_seconds: float = 0.0
     overdue: bool = True
 
 
-class DeclinedOffers(_Lenient, frozen=True, kw_only=True):
+class DeclinedOffers(_CamelCaseStruct, frozen=True, kw_only=True):
     reason: str = ""
     """Why the offers were declined, as one of Marathon's NoOfferMatchReason values, such as `InsufficientMemory`."""
     declined: int = 0
     processed: int = 0
 
 
-class OffersAnswer(_Lenient, frozen=True, kw_only=True):
+class OffersAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """A summary of the resource offers that Marathon has examined for a waiting app or pod."""
 
     processed_offers_count: int = 0
@@ -156,7 +156,7 @@ class OffersAnswer(_Lenient, frozen=True, kw_only=True):
     reject_summary_launch_attempt: tuple[DeclinedOffers, ...] = ()
 
 
-class QueueAnswer(_Lenient, frozen=True, kw_only=True):
+class QueueAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """An item of `/v2/queue`: the instances of one app or pod that wait to be launched."""
 
     app: QueuedSpec | None = None
@@ -171,7 +171,7 @@ class QueueAnswer(_Lenient, frozen=True, kw_only=True):
         return (self.app or self.pod or QueuedSpec()).id
 
 
-class EventAnswer(_Lenient, frozen=True, kw_only=True):
+class EventAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """An event of `/v2/history`."""
 
     id: str = ""
@@ -185,7 +185,7 @@ class EventAnswer(_Lenient, frozen=True, kw_only=True):
     host: str | None = None
 
 
-class LogSourceAnswer(_Lenient, frozen=True, kw_only=True):
+class LogSourceAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """A task in the response of `/v2/logs/sources`."""
 
     task_id: str
@@ -197,7 +197,7 @@ class LogSourceAnswer(_Lenient, frozen=True, kw_only=True):
     ended: bool = False
 
 
-class LogPart(_Lenient, frozen=True, kw_only=True):
+class LogPart(_CamelCaseStruct, frozen=True, kw_only=True):
     """A piece of a task's log, from `/v2/logs`."""
 
     data: str = ""
@@ -217,7 +217,7 @@ class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
     paths: tuple[str, ...] = ()
 
 
-class RoutesAnswer(_Lenient, frozen=True, kw_only=True):
+class RoutesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """The response of `/v2/ingress?id=`, with the routes of one app."""
 
     routes: tuple[RouteAnswer, ...] = ()
@@ -227,18 +227,18 @@ class RoutesAnswer(_Lenient, frozen=True, kw_only=True):
     """Whether an ingress is reading the routes from this Marathon."""
 
 
-class VipAnswer(_Lenient, frozen=True, kw_only=True):
+class VipAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     name: str
     port: int
 
 
-class AppNamesAnswer(_Lenient, frozen=True, kw_only=True):
+class AppNamesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     names: tuple[str, ...] = ()
     vips: tuple[VipAnswer, ...] = ()
     problems: tuple[str, ...] = ()
 
 
-class NameListAnswer(_Lenient, frozen=True, kw_only=True):
+class NameListAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     """The response of `/v2/names?id=`, with the DNS names and virtual IPs of apps."""
 
     apps: dict[str, AppNamesAnswer] = {}

@@ -23,9 +23,9 @@ from mesosctl.support.polling import wait_until
 if TYPE_CHECKING:
     from mesosctl.transport.ssh import SshTransport
 
-_PATIENCE_SECONDS = 30.0
+_EXIT_CODE_WAIT_SECONDS = 30.0
 """How long to wait for the exit code after the output has ended."""
-_FRAME = struct.Struct(">BxxxI")
+_FRAME_HEADER = struct.Struct(">BxxxI")
 """The header of each piece of output if there is no terminal: the number of its stream, and its length."""
 _STDERR = 2
 _END_OF_HEAD = b"\r\n\r\n"
@@ -50,9 +50,9 @@ class DockerSession:
         self._transport = transport
         self._host = host
         self._container = container
-        self._dial = f"exec {shlex.join(docker)} system dial-stdio"
+        self._dial_command = f"exec {shlex.join(docker)} system dial-stdio"
         self._control_lock = threading.Lock()
-        self._id = ""
+        self._exec_id = ""
         self._exit_code: int | None = None
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
@@ -65,11 +65,11 @@ class DockerSession:
         streams = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         process = {"Cmd": list(command), "Env": [f"{name}={value}" for name, value in variables.items()]}
         created = self._call_engine("POST", f"/containers/{self._container}/exec", {**process, **streams, **terminal})
-        self._id = created["Id"]
+        self._exec_id = created["Id"]
 
         # The response to this request does not end. After its headers, the connection carries the command's streams.
-        self._pipe = self._transport.connect(self._host).pipe(self._dial)
-        self._pipe.write(_encode_request("POST", f"/exec/{self._id}/start", terminal))
+        self._pipe = self._transport.connect(self._host).pipe(self._dial_command)
+        self._pipe.write(_encode_request("POST", f"/exec/{self._exec_id}/start", terminal))
         response = b""
         while _END_OF_HEAD not in response and (piece := self._pipe.read()):
             response += piece
@@ -89,7 +89,7 @@ class DockerSession:
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
                 raise self._make_start_error(data.decode(errors="replace").strip())
             yield is_stderr, data
-        wait_until(self._has_ended, timeout=_PATIENCE_SECONDS, interval=0.1)
+        wait_until(self._has_ended, timeout=_EXIT_CODE_WAIT_SECONDS, interval=0.1)
 
     def feed(self, inputs: Iterable[Input]) -> None:
         """Pass input to the command.
@@ -119,7 +119,7 @@ class DockerSession:
 
     def close(self) -> None:
         try:
-            if self._id and self._exit_code is None:
+            if self._exec_id and self._exit_code is None:
                 # Otherwise the engine would leave the command running.
                 self._kill("KILL")
         finally:
@@ -137,11 +137,11 @@ class DockerSession:
                 yield False, piece
             else:
                 buffered += piece
-            while len(buffered) >= _FRAME.size:
-                stream, length = _FRAME.unpack_from(buffered)
-                if len(buffered) < (end := _FRAME.size + length):
+            while len(buffered) >= _FRAME_HEADER.size:
+                stream, length = _FRAME_HEADER.unpack_from(buffered)
+                if len(buffered) < (end := _FRAME_HEADER.size + length):
                     break
-                yield stream == _STDERR, buffered[_FRAME.size : end]
+                yield stream == _STDERR, buffered[_FRAME_HEADER.size : end]
                 buffered = buffered[end:]
             piece = self._pipe.read()
 
@@ -156,13 +156,13 @@ class DockerSession:
         return self._exit_code is not None
 
     def _inspect(self) -> Json:
-        return self._call_engine("GET", f"/exec/{self._id}/json")
+        return self._call_engine("GET", f"/exec/{self._exec_id}/json")
 
     def _resize(self, size: Size) -> None:
         # The command may have just exited.
         with suppress(SessionError):
             rows, columns = size
-            self._call_engine("POST", f"/exec/{self._id}/resize?h={rows}&w={columns}")
+            self._call_engine("POST", f"/exec/{self._exec_id}/resize?h={rows}&w={columns}")
 
     def _kill(self, name: str) -> None:
         """Send the signal with this name to the command's process group, if the command is still running.
@@ -180,7 +180,7 @@ class DockerSession:
     def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
         """Send a request to the engine over the second connection, and return the JSON of its response."""
         with self._control_lock:
-            pipe = self._control.pipe(self._dial)
+            pipe = self._control.pipe(self._dial_command)
             pipe.write(_encode_request(method, path, body))
             answer = b"".join(iter(pipe.read, b""))
         return dict(json.loads(self._extract_body(answer, pipe.errors) or "{}"))

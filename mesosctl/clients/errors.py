@@ -11,7 +11,7 @@ from typing import Any
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.transport.http import HttpAnswer
 
-AGAIN = (502, 503, 504)
+RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
 LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
 
@@ -82,7 +82,7 @@ def make_marathon_error(
         return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
     if answer.status == 405:
         return NoSuchMethod(f"{message} (status 405)", where=where)
-    if answer.status in AGAIN:
+    if answer.status in RETRY_STATUSES:
         return Unavailable(
             message, where=where, fix="try again; if no leader is elected soon, mesosctl doctor says why"
         )

@@ -19,6 +19,7 @@ from urllib.parse import quote
 import msgspec
 
 from mesosctl.clients.answers import (
+    AppOrPod,
     DeploymentAnswer,
     EventAnswer,
     InfoAnswer,
@@ -27,7 +28,6 @@ from mesosctl.clients.answers import (
     NameListAnswer,
     QueueAnswer,
     RoutesAnswer,
-    ShownSpec,
     Spec,
     Struct,
     Verbatim,
@@ -43,7 +43,7 @@ from mesosctl.transport.http import HttpAnswer, HttpServer
 
 Json = dict[str, Any]
 
-STATE = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
+APP_STATE_PARTS = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
 """The parts that a request must `embed` to get the state of an app."""
 
 
@@ -55,7 +55,7 @@ class Deployment:
     version: str
 
 
-class _Begun(msgspec.Struct, frozen=True, rename="camel"):
+class _ChangeAnswer(msgspec.Struct, frozen=True, rename="camel"):
     """The response to a change, which is either a deployment, or the new app or pod with its deployments."""
 
     deployment_id: str = ""
@@ -99,7 +99,7 @@ class MarathonClient:
                 return server
         return self._servers[-1]
 
-    def settings(self) -> InfoAnswer:
+    def cached_info(self) -> InfoAnswer:
         """Return Marathon's `/v2/info`, including its `setup` section.
 
         It is fetched only once, so use it only for values that cannot change during a command.
@@ -108,16 +108,16 @@ class MarathonClient:
             self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
         return self._info
 
-    def apps(self, *, id: str | None = None, label: str | None = None, embed: Sequence[str] = ()) -> list[ShownSpec]:
+    def apps(self, *, id: str | None = None, label: str | None = None, embed: Sequence[str] = ()) -> list[AppOrPod]:
         """Return the apps whose id contains `id` and that match the selector `label`, such as `tier==web`."""
         query: Json = {name: value for name, value in (("id", id), ("label", label)) if value}
         query["embed"] = [f"apps.{part}" for part in embed]
-        return [self._decode_shown_spec(AppAnswer, app) for app in self._get_list_field("/v2/apps", "apps", query)]
+        return [self._decode_app_or_pod(AppAnswer, app) for app in self._get_list_field("/v2/apps", "apps", query)]
 
-    def app(self, id: str) -> ShownSpec:
+    def app(self, id: str) -> AppOrPod:
         """Return an app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
-        answer = self._get_object(f"/v2/apps{_quote_id(id)}", {"embed": [f"app.{part}" for part in STATE]})
-        return self._decode_shown_spec(AppAnswer, answer.get("app"))
+        answer = self._get_object(f"/v2/apps{_quote_id(id)}", {"embed": [f"app.{part}" for part in APP_STATE_PARTS]})
+        return self._decode_app_or_pod(AppAnswer, answer.get("app"))
 
     def definitions(self) -> list[Spec]:
         """Return the definitions of all apps and pods."""
@@ -135,15 +135,15 @@ class MarathonClient:
         """Return the definition of a group. Raises NotFound."""
         return self._get_object(f"/v2/groups{_quote_id(id)}")
 
-    def pods(self) -> list[ShownSpec]:
+    def pods(self) -> list[AppOrPod]:
         try:
-            return [self._decode_shown_spec(PodAnswer, status) for status in self._get_array("/v2/pods/::status")]
+            return [self._decode_app_or_pod(PodAnswer, status) for status in self._get_array("/v2/pods/::status")]
         except NotFound:  # a Marathon without pods
             return []
 
-    def pod(self, id: str) -> ShownSpec:
+    def pod(self, id: str) -> AppOrPod:
         """Return a pod with its state. Raises NotFound."""
-        return self._decode_shown_spec(PodAnswer, self._get_object(f"/v2/pods{_quote_id(id)}::status"))
+        return self._decode_app_or_pod(PodAnswer, self._get_object(f"/v2/pods{_quote_id(id)}::status"))
 
     def pod_versions(self, id: str) -> list[str]:
         """Return the versions of a pod, the newest first."""
@@ -314,7 +314,7 @@ class MarathonClient:
         deployments.
         """
         answer = self._send_request(method, path, body, _format_flags(flags))
-        change = decode_answer(self._parse_json(answer) if answer.body else {}, _Begun, self.url)
+        change = decode_answer(self._parse_json(answer) if answer.body else {}, _ChangeAnswer, self.url)
         listed_id = change.deployments[0].id if change.deployments else ""
         deployment_id = change.deployment_id or answer.headers.get("marathon-deployment-id") or listed_id
         return Deployment(deployment_id, change.version)
@@ -341,9 +341,9 @@ class MarathonClient:
         answer = self.request("GET", path)
         return answer if isinstance(answer, list) else []
 
-    def _decode_shown_spec(self, kind: type[AppAnswer | PodAnswer], document: Any) -> ShownSpec:
+    def _decode_app_or_pod(self, kind: type[AppAnswer | PodAnswer], document: Any) -> AppOrPod:
         answer: AppAnswer | PodAnswer = decode_answer(document, kind, self.url)
-        return ShownSpec(answer, document)
+        return AppOrPod(answer, document)
 
     def _parse_json(self, answer: HttpAnswer) -> Any:
         try:

@@ -29,9 +29,11 @@ NOT_LEADING = (307, 503)
 It responds with 307 if it knows the leader, and with 503 if it knows none or is still starting.
 """
 SCALARS = ("cpus", "mem", "disk", "gpus")
-_LISTED_AGENTS = 50
+_MAX_AGENT_IDS_IN_URL = 50
 """If the usage of more agents than this is needed, the request lists none, and so gets the usage of all agents."""
-_NO_SECRETS = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
+_MISSING_PASSWORDS_ADVICE = (
+    "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +128,7 @@ class Master:
     """
 
     def __init__(
-        self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _NO_SECRETS
+        self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _MISSING_PASSWORDS_ADVICE
     ) -> None:
         """`masters` are the URLs of all possible leaders. `login_fix` is the advice for a refused login."""
         self._login_fix = login_fix
@@ -170,7 +172,7 @@ class Master:
         """
         if not agent_ids:
             return {}
-        ids_in_url = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
+        ids_in_url = agent_ids if len(agent_ids) <= _MAX_AGENT_IDS_IN_URL else []
         query = urlencode({"containers": str(containers).lower(), "agent_id": ids_in_url}, doseq=True)
         answers = self._get_optional(f"/page/agents/usage?{query}") or {}
 
@@ -319,7 +321,7 @@ class Master:
             time.sleep(0.5)
 
 
-def _require_success(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpAnswer:
+def _require_success(answer: HttpAnswer, request: str, fix: str = _MISSING_PASSWORDS_ADVICE) -> HttpAnswer:
     """Return the response, or raise MesosctlError if its status is 300 or higher. `fix` is the advice for a 401."""
     if answer.status < 300:
         return answer

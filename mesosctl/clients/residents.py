@@ -26,7 +26,7 @@ from mesosctl.clients.answers import decode_answer
 from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.shared.marathon_model.answers.release import CRASHES
+from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE
 from mesosctl.shared.marathon_model.answers.residents import (
     LOST_PATH,
     PATH,
@@ -226,24 +226,24 @@ class Residents:
     def wait_ready(self, instance: str, *, with_readiness_checks: bool = False) -> Resident:
         """Wait until the instance is healthy, is suspended, or has failed to launch on copied volumes, and return it.
 
-        Raises ResidentCrashing once it has crashed `CRASHES` times, the number that also fails a deployment. Crashes
-        before this wait do not count, because the app may have been repaired since.
+        Raises ResidentCrashing once it has crashed `CRASHES_UNTIL_FAILURE` times, the number that also fails a
+        deployment. Crashes before this wait do not count, because the app may have been repaired since.
         """
         first_incarnation = self.get(instance).incarnation
         ready_since: dict[int, float] = {}  # when each incarnation was first seen to be ready
 
-        def is_proven(resident: Resident) -> bool:
+        def is_wait_over(resident: Resident) -> bool:
             awaits_checks = with_readiness_checks and resident.awaits_readiness
             if resident.ready and not awaits_checks:
                 since = ready_since.setdefault(resident.incarnation, time.monotonic())
                 return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
             if (resident.suspended and resident.stopped) or resident.launch_error:
                 return True
-            if (crashes := resident.incarnation - first_incarnation) >= CRASHES:
+            if (crashes := resident.incarnation - first_incarnation) >= CRASHES_UNTIL_FAILURE:
                 raise ResidentCrashing(f"it has crashed {crashes} times")
             return False
 
-        return self.wait(instance, is_proven, "ready" if with_readiness_checks else "healthy")
+        return self.wait(instance, is_wait_over, "ready" if with_readiness_checks else "healthy")
 
     def wait(
         self, instance: str, condition: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
@@ -254,14 +254,14 @@ class Residents:
         """
         app = ""
 
-        def resident_if_it_holds() -> Resident | None:
+        def poll_once() -> Resident | None:
             nonlocal app
             renew()
             resident = self.get(instance)
             app = resident.app
             return resident if condition(resident) else None
 
-        if awaited := wait_until(resident_if_it_holds, timeout=self._timeout, interval=POLL_SECONDS):
+        if awaited := wait_until(poll_once, timeout=self._timeout, interval=POLL_SECONDS):
             return awaited
         what = f"an instance of {app} is not {state} after {self._timeout:g} s"
         raise ResidentTimeout(what, fix=f"`mesosctl app show {app}` says why")

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
-from mesosctl.clients.answers import QueueAnswer, ShownSpec, Spec
+from mesosctl.clients.answers import AppOrPod, QueueAnswer, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState, Instance, build_states
@@ -152,7 +152,7 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
     return True
 
 
-def fetch_app_or_pod(marathon: MarathonClient, id: str) -> ShownSpec:
+def fetch_app_or_pod(marathon: MarathonClient, id: str) -> AppOrPod:
     """Return the app or else the pod with this id, with its state. Raises NotFound."""
     try:
         return marathon.app(id)
@@ -168,7 +168,7 @@ def fetch_definition(marathon: MarathonClient, id: str) -> Spec:
     return fetch_app_or_pod(marathon, id).spec
 
 
-def state_of(marathon: MarathonClient, spec: ShownSpec, queue: Sequence[QueueAnswer] = ()) -> AppState:
+def state_of(marathon: MarathonClient, spec: AppOrPod, queue: Sequence[QueueAnswer] = ()) -> AppState:
     """Return the state of an app or a pod. For a pod, this asks Marathon for the deployments."""
     return build_states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 

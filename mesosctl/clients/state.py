@@ -16,7 +16,7 @@ from dataclasses import field, replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec, Spec
+from mesosctl.clients.answers import AppOrPod, DeclinedOffers, DeploymentAnswer, QueueAnswer, Spec
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
@@ -35,9 +35,9 @@ from mesosctl.transport import server_time
 if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
 
-_ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
+_ENDING_STATES = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
 """States of tasks, and of a pod's instances, that no longer serve."""
-WORDS = {
+DECLINE_REASON_TEXTS = {
     "UnfulfilledRole": "the offers are for other roles",
     "UnfulfilledConstraint": "the constraints are not met",
     "NoCorrespondingReservationFound": "no matching reservation",
@@ -351,7 +351,7 @@ class AppState:
 
 
 def build_states(
-    apps_and_pods: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
+    apps_and_pods: Iterable[AppOrPod], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id.
 
@@ -386,7 +386,7 @@ def _collect_current_actions(deployments: Iterable[DeploymentAnswer]) -> dict[st
 
 
 def _build_app_state(
-    reported: ShownSpec, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]
+    reported: AppOrPod, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]
 ) -> AppState:
     """Return the state of an app. `actions` has what each deployment is doing to it, by deployment id."""
     unready = {result.task_id for result in app.readiness_check_results if not result.ready}
@@ -423,7 +423,7 @@ def _build_app_state(
 
 
 def _build_pod_state(
-    reported: ShownSpec, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]
+    reported: AppOrPod, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]
 ) -> AppState:
     """Return the state of a pod. `actions` has what each deployment is doing to it, by deployment id."""
     spec = reported.spec
@@ -494,7 +494,7 @@ def _build_app_instance(task: AppTask, app: AppAnswer, unready: Collection[str])
         since=task.started_at or task.staged_at or "",
         version=task.version,
         ready=task.state == "TASK_RUNNING" and passed >= len(app.health_checks) and task.id not in unready,
-        ending=task.state in _ENDING,
+        ending=task.state in _ENDING_STATES,
     )
 
 
@@ -519,7 +519,7 @@ def _build_pod_instance(instance: PodInstanceState, *, checked: bool, outdated: 
         version=instance.spec_reference.rpartition("/")[2],
         containers=tuple(container.task_id for container in instance.containers),
         ready=instance.status == "STABLE",
-        ending=instance.status in _ENDING,
+        ending=instance.status in _ENDING_STATES,
     )
 
 
@@ -576,7 +576,7 @@ def _read_queue_item(item: QueueAnswer) -> Waiting:
 def _read_decline_reason(offers: DeclinedOffers) -> Reason:
     """Put a reason for declining offers into words. An unknown one, such as `FooBar`, becomes `foo bar`."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", offers.reason).lower()
-    return Reason(WORDS.get(offers.reason, plain), offers.declined, offers.processed)
+    return Reason(DECLINE_REASON_TEXTS.get(offers.reason, plain), offers.declined, offers.processed)
 
 
 def _read_task_failure(last: LastTaskFailure) -> TaskFailure:

@@ -23,7 +23,7 @@ from mesosctl.transport.http import HttpServer
 Answer = TypeVar("Answer")
 INTERVAL_SECONDS = 1.0
 """The time between the two samples from which CPU usage is computed."""
-_PARALLEL = 32
+_PARALLEL_REQUESTS = 32
 
 
 class _Statistics(msgspec.Struct, frozen=True):
@@ -59,7 +59,7 @@ def measure_usage(connect: Callable[[str], HttpServer], urls: Mapping[str, str])
         return None
 
     def ask_all(ids: Sequence[str], path: str, kind: type[Answer]) -> dict[str, Answer]:
-        with ThreadPoolExecutor(_PARALLEL) as pool:
+        with ThreadPoolExecutor(_PARALLEL_REQUESTS) as pool:
             answers = zip(ids, pool.map(partial(ask, path, kind), ids), strict=True)
             return {id: answer for id, answer in answers if answer is not None}
 

@@ -33,10 +33,10 @@ SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash; exec /bin/sh
 """The command that starts bash if the container has it, and otherwise sh."""
 SILENCE_SECONDS = 100.0
 """How long the output may be silent before the connection counts as lost. Agents send a heartbeat every 30 seconds."""
-_RECORDS = "application/recordio"
-_JSON = "application/json"
-_AGENT_STATE = "mesosctl nodes shows the state of the agent"
-_CANNOT_RUN = {"No such file or directory": 127, "Permission denied": 126, "Exec format error": 126}
+_RECORDIO_TYPE = "application/recordio"
+_JSON_TYPE = "application/json"
+_AGENT_STATE_ADVICE = "mesosctl nodes shows the state of the agent"
+_EXIT_CODE_BY_START_ERROR = {"No such file or directory": 127, "Permission denied": 126, "Exec format error": 126}
 """The exit code that a shell has for each error in starting a program."""
 
 
@@ -55,7 +55,7 @@ class CannotRunError(MesosctlError):
 
     def __init__(self, program: str, reason: str) -> None:
         super().__init__(reason, where=program)
-        self.code = _CANNOT_RUN[reason]
+        self.code = _EXIT_CODE_BY_START_ERROR[reason]
 
 
 def choose_instance(state: AppState, name: str | None) -> Instance:
@@ -149,7 +149,7 @@ class TaskAgent:
     def call(self, kind: str, **fields: object) -> Json:
         """Make a call of the agent's operator API, and return the result in its response. Raises MesosctlError."""
         with closing(self.connect()) as server:
-            answer = server.request("POST", "/api/v1", _make_call(kind, **fields), headers={"Accept": _JSON})
+            answer = server.request("POST", "/api/v1", _make_call(kind, **fields), headers={"Accept": _JSON_TYPE})
         if answer.status != 200:
             raise self.make_error(answer.status, answer.body)
         return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
@@ -168,7 +168,7 @@ class TaskAgent:
             return SessionError("its agent cannot run a command in a Docker task", where=self.host, fix=ssh_advice)
         # These statuses come from a master that forwards the request and cannot reach the agent.
         if status in (404, 502):
-            return SessionError(message, fix=_AGENT_STATE)
+            return SessionError(message, fix=_AGENT_STATE_ADVICE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
         return SessionError(message or f"its agent answered with status {status}", where=self.host, fix=fix)
 
@@ -208,12 +208,12 @@ class TaskSession:
         terminal = {"container": {"type": "MESOS", "tty_info": _tty_info(size)}} if size else {}
         call = _make_call("LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=info, **terminal)
 
-        headers = {"Content-Type": _JSON, "Accept": _RECORDS, "Message-Accept": _JSON}
+        headers = {"Content-Type": _JSON_TYPE, "Accept": _RECORDIO_TYPE, "Message-Accept": _JSON_TYPE}
         self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
         if self._output.status != 200:
             body = self._output.read()
             # The API has no field for the operating system's error, so look for it in the text of the response.
-            for reason in _CANNOT_RUN:
+            for reason in _EXIT_CODE_BY_START_ERROR:
                 if body.decode(errors="replace").rstrip().endswith(f"{reason}: {command[0]!r}"):
                     raise CannotRunError(command[0], reason)
             raise self._agent.make_error(self._output.status, body)
@@ -226,7 +226,7 @@ class TaskSession:
                     yield data["type"] == "STDERR", base64.b64decode(data.get("data", ""))
         except (OSError, http.client.HTTPException, ValueError):
             what = "the connection was lost before the command ended; it may have done part of its work"
-            raise SessionError(what, where=self._agent.host, fix=_AGENT_STATE) from None
+            raise SessionError(what, where=self._agent.host, fix=_AGENT_STATE_ADVICE) from None
 
     def feed(self, inputs: Iterable[Input]) -> None:
         """Send the input to the command over a second connection.
@@ -239,7 +239,7 @@ class TaskSession:
             for item in inputs:
                 yield _encode_input_record(type="PROCESS_IO", process_io=_make_process_io(item))
 
-        headers = {"Content-Type": _RECORDS, "Message-Content-Type": _JSON, "Accept": _JSON}
+        headers = {"Content-Type": _RECORDIO_TYPE, "Message-Content-Type": _JSON_TYPE, "Accept": _JSON_TYPE}
         try:
             with closing(self._agent.connect()) as server:
                 answer = server.open("POST", "/api/v1", records(), headers, seconds=None)

@@ -240,7 +240,7 @@ class Trash:
         if report.error:
             return basic
         if not self._cluster.can(Capability.TRASH):  # such as Apache Mesos
-            return self._add_volume_users(basic) if basic.volumes and basic.tasks else basic
+            return self._fill_in_used_by(basic) if basic.volumes and basic.tasks else basic
 
         try:
             listing = self._request(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
@@ -258,7 +258,7 @@ class Trash:
         deleted = tuple(_parse_deleted_entry(report.host, entry) for entry in listing.get("deleted_early", ()))
         return replace(basic, volumes=volumes, trash=trash, retention=listing["retention"], deleted_early=deleted)
 
-    def _add_volume_users(self, basic: Holdings) -> Holdings:
+    def _fill_in_used_by(self, basic: Holdings) -> Holdings:
         """Fill in `used_by` for the volumes of an agent that has no trash.
 
         This needs the operator API, because Apache's `/state` only adds up a task's resources and does not name its

@@ -18,7 +18,7 @@ from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport import TransportError
 
 CONNECT_SECONDS = 60
-LOGIN = (
+CREDENTIALS_ADVICE = (
     "zookeeper.credentials must be those with which the nodes were made; "
     "`mesosctl status` says if this machine is out of date"
 )
@@ -88,7 +88,7 @@ def open_session(
             raise MesosctlError(f"ZooKeeper does not answer{why}", fix=fix) from None
         yield client
     except NoAuthError:
-        raise ForeignError("ZooKeeper does not allow this", fix=LOGIN) from None
+        raise ForeignError("ZooKeeper does not allow this", fix=CREDENTIALS_ADVICE) from None
     except KazooException as error:
         raise MesosctlError(f"ZooKeeper failed: {type(error).__name__} {error}".rstrip(), fix=fix) from None
     finally:

@@ -19,11 +19,11 @@ import yaml
 
 from mesosctl.errors import UsageError
 
-TEXTS = frozenset(("env", "environment", "labels", "args", "argv", "constraints", "parameters"))
+STRING_ONLY_FIELDS = frozenset(("env", "environment", "labels", "args", "argv", "constraints", "parameters"))
 """The fields that contain only strings, at any depth."""
-_REPEATABLE = ("_", "//", "#", "<<")
+_REPEATABLE_KEY_PREFIXES = ("_", "//", "#", "<<")
 """Prefixes of keys that may occur twice without a warning: keys that serve as comments, and YAML's merge key."""
-_YAML = "tag:yaml.org,2002:"
+_YAML_TAG_PREFIX = "tag:yaml.org,2002:"
 _YAML_FIXES = {
     "\t": "use spaces instead of tabs",
     "```": "remove the lines with ```, which are Markdown",
@@ -74,7 +74,7 @@ def warn_about_repeated_keys(text: str, name: str) -> list[str]:
     return [
         f"{place}: {key} is given twice, and only the last one counts"
         for place, key in repeated
-        if not key.startswith(_REPEATABLE)
+        if not key.startswith(_REPEATABLE_KEY_PREFIXES)
     ]
 
 
@@ -167,7 +167,10 @@ def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = Fals
         fields = {key.text if isinstance(key, _Scalar) else str(key): item for key, item in value.items()}
         return {
             key: _to_plain_value(
-                item, f"{path}.{key}", name, as_text=as_text or (key in TEXTS and isinstance(item, dict | list))
+                item,
+                f"{path}.{key}",
+                name,
+                as_text=as_text or (key in STRING_ONLY_FIELDS and isinstance(item, dict | list)),
             )
             for key, item in fields.items()
         }
@@ -196,5 +199,5 @@ class _Loader(yaml.SafeLoader):
 
 
 for _tag in ("int", "float", "bool", "null"):
-    _Loader.add_constructor(_YAML + _tag, _Loader.construct_spelled)
-_Loader.add_constructor(_YAML + "timestamp", lambda _, node: node.value)
+    _Loader.add_constructor(_YAML_TAG_PREFIX + _tag, _Loader.construct_spelled)
+_Loader.add_constructor(_YAML_TAG_PREFIX + "timestamp", lambda _, node: node.value)

@@ -18,11 +18,11 @@ from mesosctl.errors import UsageError
 
 Json = dict[str, Any]
 
-TEXTS = ("env", "environment", "labels")
+STRING_MAP_FIELDS = ("env", "environment", "labels")
 """The fields that map names to strings. Their keys may contain dots."""
 _POD_PATHS = {"instances": ["scaling", "instances"], "env": ["environment"]}
 """For an app's field that a pod keeps elsewhere, its path in the pod."""
-_KEY = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
+_KEY_PATTERN = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
 
 
 def is_assignment(word: str) -> bool:
@@ -81,9 +81,9 @@ def merge_changes(app: Json, changes: Json) -> Json:
 
 def _parse_assignment(word: str) -> tuple[str, str | None] | None:
     """Return the key and the value of an assignment, or None if the word is not one. The value of `KEY-` is None."""
-    if match := re.fullmatch(_KEY + "=(.*)", word, re.DOTALL):
+    if match := re.fullmatch(_KEY_PATTERN + "=(.*)", word, re.DOTALL):
         return match[1], match[2]
-    if match := re.fullmatch(_KEY + "-", word):
+    if match := re.fullmatch(_KEY_PATTERN + "-", word):
         return match[1], None
     return None
 
@@ -93,7 +93,7 @@ def _split_key(key: str) -> list[str]:
     first, _, rest = key.partition(".")
     if not rest:
         return [first]
-    if first in TEXTS:
+    if first in STRING_MAP_FIELDS:
         return [first, rest]
     return [first, *rest.split(".")]
 
@@ -103,7 +103,7 @@ def _parse_value(path: Sequence[str], text: str | None) -> Any:
 
     The value of an environment variable or a label always stays a string.
     """
-    is_variable_or_label = len(path) > 1 and path[-2] in TEXTS
+    is_variable_or_label = len(path) > 1 and path[-2] in STRING_MAP_FIELDS
     if text is None or is_variable_or_label:
         return text
     try:

@@ -15,7 +15,7 @@ from mesosctl.definitions.documents import parse_documents, warn_about_repeated_
 from mesosctl.errors import UsageError
 from mesosctl.support.text import as_it_looks, decode_text, find_invisible_characters
 
-_MOST_WARNINGS = 10
+_MAX_WARNINGS = 10
 """At most this many invisible characters are reported. A pasted file may have one in every line."""
 _LINE_END = re.compile(r"\r\n?|\n")
 
@@ -34,7 +34,7 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     so there it only causes a warning. Raises UsageError with the position of an error.
     """
     text = _decode_text(data, name)
-    invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
+    invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MAX_WARNINGS))
     if not invisible:
         return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
 

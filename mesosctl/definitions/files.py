@@ -27,7 +27,7 @@ Kind = Literal["app", "pod", "group"]
 STDIN = "-"
 ROOT = "/"
 SUFFIXES = (".json", ".yaml", ".yml")
-CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
+GROUP_CONTENT_FIELDS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 """The fields in which a group lists its contents, and the kind of definition that each holds."""
 
 
@@ -50,7 +50,7 @@ class Definition:
     def kind(self) -> Kind:
         if "containers" in self.body:
             return "pod"
-        return "group" if self.body.keys() & CONTENTS else "app"
+        return "group" if self.body.keys() & GROUP_CONTENT_FIELDS else "app"
 
     @property
     def is_group(self) -> bool:
@@ -186,9 +186,9 @@ def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
         yield {**pod_marker, **body, "id": id}
         return
 
-    own_fields = {name: value for name, value in body.items() if name not in CONTENTS}
+    own_fields = {name: value for name, value in body.items() if name not in GROUP_CONTENT_FIELDS}
     yield {**own_fields, "id": id, "groups": []}
-    for name, member_kind in CONTENTS.items():
+    for name, member_kind in GROUP_CONTENT_FIELDS.items():
         for member in _filter_objects(body.get(name)):
             yield from _flatten_members(member, member_kind, id)
 
@@ -219,7 +219,7 @@ def _strip_added_fields(body: Json, kind: Kind) -> Json:
     writable = {
         name: value for name, value in _unwrap_pod_status(body).items() if name not in ADDED_FIELDS or name == "id"
     }
-    for name, member_kind in CONTENTS.items():
+    for name, member_kind in GROUP_CONTENT_FIELDS.items():
         if kind == "group" and isinstance(writable.get(name), list):
             writable[name] = [
                 _strip_added_fields(member, member_kind) if isinstance(member, dict) else member

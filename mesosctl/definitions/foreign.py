@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from mesosctl.errors import UsageError
 
-_TABLE = "docs/migrating.md has a table of equivalents"
+_SEE_DOCS = "docs/migrating.md has a table of equivalents"
 _COUNTERPARTS = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "DaemonSet", "Pod"), "write an app for it"),
     **dict.fromkeys(("Job", "CronJob"), "write a job for it"),
@@ -28,8 +28,8 @@ def refuse_foreign(body: Mapping[str, object], source: str) -> None:
     if "apiVersion" in body and isinstance(kind, str):
         advice = _COUNTERPARTS.get(kind, "write apps and jobs instead")
         what = f"is a Kubernetes manifest (kind: {kind}), which mesosctl does not read"
-        raise UsageError(what, where=source, fix=f"{advice}; {_TABLE}")
+        raise UsageError(what, where=source, fix=f"{advice}; {_SEE_DOCS}")
 
     if "id" not in body and isinstance(body.get("services"), dict):
-        fix = f"write an app for each service; {_TABLE}"
+        fix = f"write an app for each service; {_SEE_DOCS}"
         raise UsageError("is a Compose file, which mesosctl does not read", where=source, fix=fix)

@@ -14,7 +14,7 @@ from mesosctl.definitions.files import Definition, Json
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model.job import ONE_OFF
 
-_SHOWN_ONLY = ("activeRuns", "history", "historySummary")
+_READ_ONLY_FIELDS = ("activeRuns", "history", "historySummary")
 """The read-only fields that the API adds when it returns a job."""
 
 
@@ -70,5 +70,5 @@ def _extract_jobs(definition: Definition) -> Iterator[Definition]:
         if not isinstance(body, dict) or not isinstance(body.get("id"), str) or "run" not in body:
             fix = "see docs/jobs.md; for apps, use `mesosctl app apply`"
             raise UsageError("is not a job: it needs `id` and `run`", where=definition.source, fix=fix)
-        writable = {name: value for name, value in body.items() if name not in _SHOWN_ONLY}
+        writable = {name: value for name, value in body.items() if name not in _READ_ONLY_FIELDS}
         yield replace(definition, body=writable | {"id": job_id(body["id"])})

@@ -14,11 +14,11 @@ from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
 from mesosctl.support.text import as_it_looks, decode_text, detect_utf16, find_invisible_characters
 
-_MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
+_MAX_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
 """The size of the largest input that can be a valid secret: the longest value as a line of UTF-16, with a byte-order
 mark.
 """
-_KEPT = "It is stored as it is; --raw silences this warning"
+_STORED_AS_IS = "It is stored as it is; --raw silences this warning"
 
 
 class GivenValue(NamedTuple):
@@ -48,8 +48,8 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 
     Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
-    data = source.read(_MOST_INPUT_BYTES + 1)
-    is_too_large = len(data) > _MOST_INPUT_BYTES  # it is refused below
+    data = source.read(_MAX_INPUT_BYTES + 1)
+    is_too_large = len(data) > _MAX_INPUT_BYTES  # it is refused below
     value = GivenValue(data) if raw or is_too_large else _normalize_value(data)
 
     if len(value.data) > MAX_SECRET_BYTES:
@@ -93,17 +93,19 @@ def _is_printable(line: str) -> bool:
 def _warn_about_file_format(data: bytes, text: str) -> Iterator[str]:
     """Yield warnings about the encoding and the line endings of a value that has several lines."""
     if detect_utf16(data):
-        yield f"the value is UTF-16 text, which few programs on Linux read. {_KEPT}"
+        yield f"the value is UTF-16 text, which few programs on Linux read. {_STORED_AS_IS}"
     elif data.startswith(codecs.BOM_UTF8):
-        yield f"the value begins with a byte-order mark, which many programs reject. {_KEPT}"
+        yield f"the value begins with a byte-order mark, which many programs reject. {_STORED_AS_IS}"
 
     if _is_printable(text.rstrip("\r\n")):
-        yield f"the value is one line followed by empty lines, which will be part of a variable. {_KEPT}"
+        yield f"the value is one line followed by empty lines, which will be part of a variable. {_STORED_AS_IS}"
     elif "\r\n" in text:
-        yield f"the value has Windows line endings, which shell scripts and many other programs misread. {_KEPT}"
+        yield (
+            f"the value has Windows line endings, which shell scripts and many other programs misread. {_STORED_AS_IS}"
+        )
 
 
 def _warn_about_invisible_character(text: str) -> Iterator[str]:
     """Yield a warning about the first invisible character in the text, if there is one."""
     if invisible := next(find_invisible_characters(text.split("\n"), has_comments=False), None):
-        yield f"line {invisible.line} of the value has {invisible.description}. {_KEPT}"
+        yield f"line {invisible.line} of the value has {invisible.description}. {_STORED_AS_IS}"

@@ -34,7 +34,7 @@ from mesosctl.support.atomic_files import write_atomically
 from mesosctl.support.polling import wait_until
 
 READY_SECONDS = 60.0
-END_SECONDS = 30.0
+STOP_SECONDS = 30.0
 """Seconds that the agent gets to stop its tasks, and that each program gets to exit."""
 POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
@@ -194,11 +194,11 @@ def _stop_program(cluster: DevCluster, program: str, signal_number: int) -> bool
         return False
 
     _send_signal(cluster.processes[program], signal_number)
-    if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
+    if wait_until(lambda: not cluster.alive(program), timeout=STOP_SECONDS, interval=POLL_SECONDS):
         return True
 
     _send_signal(cluster.processes[program], signal.SIGKILL)
-    wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS)
+    wait_until(lambda: not cluster.alive(program), timeout=STOP_SECONDS, interval=POLL_SECONDS)
     return False
 
 
@@ -214,7 +214,7 @@ def _kill_orphaned_tasks(cluster: DevCluster) -> None:
     ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
     arguments = _build_arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
     process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
-    has_exited = wait_until(lambda: not _read_start_time(process), timeout=END_SECONDS, interval=POLL_SECONDS)
+    has_exited = wait_until(lambda: not _read_start_time(process), timeout=STOP_SECONDS, interval=POLL_SECONDS)
     if not has_exited:
         _send_signal(process, signal.SIGKILL)
 

@@ -46,7 +46,7 @@ from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 FORMAT = "3"
 """The version of the archive's format. Changing it invalidates the cached archives."""
-KEPT = 4
+MAX_CACHED_BUNDLES = 4
 """The number of archives that the cache keeps."""
 COMPRESSION = 4
 """gzip's compression level. The default takes twice as long to save 4 %, and all hosts wait meanwhile."""
@@ -64,7 +64,7 @@ LINKS = {
     "sbin/mesos-stop-slaves.sh": "mesos-stop-agents.sh",
 }
 """The symbolic links for the older names with "slave", each with its target."""
-LAUNCHER = """\
+LAUNCHER_TEMPLATE = """\
 #!/bin/sh
 # Runs {module} with the Python packages next to it, wherever this prefix is.
 self=$(readlink -f "$0")
@@ -183,7 +183,7 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
         content[path] = ArchiveEntry(file.read_bytes(), executable=path.startswith("sbin/"))
 
     for path, module in LAUNCHERS.items():
-        launcher = LAUNCHER.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
+        launcher = LAUNCHER_TEMPLATE.format(module=module, path=path, first_step=FIRST_STEPS.get(path, ""))
         content[path] = ArchiveEntry(launcher.encode(), executable=True)
     return content
 
@@ -235,7 +235,7 @@ def _fingerprint_inputs(platform: Platform) -> str:
         repr(dependencies.DIRECT),
         repr(LAUNCHERS),
         repr(LINKS),
-        LAUNCHER,
+        LAUNCHER_TEMPLATE,
         repr(FIRST_STEPS),
     ]
     parts += _installed_versions(platform)
@@ -260,8 +260,8 @@ def _installed_versions(platform: Platform) -> tuple[str, ...]:
 def _evict_old_bundles(folder: Path) -> None:
     """Delete all but the `MAX_CACHED_BUNDLES` most recently used bundles, and their marks."""
     marks = sorted(folder.glob("*.sha256"), key=lambda path: path.stat().st_mtime, reverse=True)
-    kept = {f"{mark.read_text()}.tar.gz" for mark in marks[:KEPT]}
-    for mark in marks[KEPT:]:
+    kept = {f"{mark.read_text()}.tar.gz" for mark in marks[:MAX_CACHED_BUNDLES]}
+    for mark in marks[MAX_CACHED_BUNDLES:]:
         mark.unlink()
     for path in folder.glob("*.tar.gz"):
         if path.name not in kept:

@@ -26,16 +26,16 @@ class Release(StrEnum):
 
 ARCHIVE = "http://deb.debian.org/debian"
 SECURITY = "http://deb.debian.org/debian-security"
-PUBLIC = {
+PUBLIC_MIRRORS = {
     "debian": (ARCHIVE, SECURITY),
     "ubuntu": ("http://archive.ubuntu.com/ubuntu", "http://security.ubuntu.com/ubuntu"),
 }
 """For each distribution, the public mirror of its packages and that of its security updates."""
 
-INHERITED = re.compile(r"Acquire::(?:(?:http|https|ftp)(?:::|\s)|Check-Valid-Until\s|Check-Date\s)")
+DOWNLOAD_SETTING = re.compile(r"Acquire::(?:(?:http|https|ftp)(?:::|\s)|Check-Valid-Until\s|Check-Date\s)")
 """Matches the apt settings that decide whether downloads work: proxies, certificates and date checks."""
 
-ONE_LINE = re.compile(r"deb\s+(?:\[[^\]]*\]\s+)?(https?://\S+)\s+(\S+)")
+ONE_LINE_SOURCE = re.compile(r"deb\s+(?:\[[^\]]*\]\s+)?(https?://\S+)\s+(\S+)")
 """Matches an entry of a sources.list in the one-line format, and captures its URI and its suite."""
 
 
@@ -73,7 +73,7 @@ def find_mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]
 
     These are this machine's own mirrors if it runs that distribution, and otherwise the public ones.
     """
-    archive, security = PUBLIC[distribution]
+    archive, security = PUBLIC_MIRRORS[distribution]
     if re.search(rf'^ID="?{distribution}"?$', _read_or_empty(etc / "os-release"), re.MULTILINE):
         entries = list(_read_source_entries(etc / "apt"))
         # Third-party repositories also name their suites after a release, so a plain `bookworm` proves nothing. Only
@@ -88,7 +88,7 @@ def _read_source_entries(apt: Path) -> Iterator[tuple[str, str]]:
     # The one-line format.
     for path in [apt / "sources.list", *sorted((apt / "sources.list.d").glob("*.list"))]:
         for line in _read_or_empty(path).splitlines():
-            match = ONE_LINE.match(line.strip())
+            match = ONE_LINE_SOURCE.match(line.strip())
             if match and " main" in line:
                 yield match[1].rstrip("/"), match[2]
 
@@ -119,7 +119,7 @@ def read_download_settings() -> str:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):
         return ""
-    return "".join(f"{line}\n" for line in dump.splitlines() if INHERITED.match(line))
+    return "".join(f"{line}\n" for line in dump.splitlines() if DOWNLOAD_SETTING.match(line))
 
 
 def _read_or_empty(path: Path) -> str:

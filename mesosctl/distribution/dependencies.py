@@ -40,20 +40,20 @@ DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", 
 ARCHITECTURES = ("x86_64", "aarch64")
 """The architectures for which all of the runtime's dependencies are published as wheels."""
 
-_NOT_NEEDED = {".c", ".cpp", ".h", ".pxd", ".pxi", ".pyc", ".pyi", ".pyx"}
-_OF_THE_INSTALLATION = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
+_UNNEEDED_SUFFIXES = {".c", ".cpp", ".h", ".pxd", ".pxi", ".pyc", ".pyi", ".pyx"}
+_INSTALLATION_RECORDS = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
 """Files of `.dist-info` that describe the installation on this machine. Licences and metadata are kept."""
-_OLDER_NAMES = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
+_LEGACY_MANYLINUX_TAGS = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
 """The legacy names of manylinux tags, with the version of glibc that each requires."""
-_TIMEOUT = 600
+_PIP_TIMEOUT_SECONDS = 600
 """Seconds that one call of pip may take."""
-_NEUTRAL_OPTIONS = ("--no-user", "--prefix=", "--root=/")
+_PIP_RESET_OPTIONS = ("--no-user", "--prefix=", "--root=/")
 """pip options that cancel disturbing settings in the user's pip.conf or environment.
 
 Those are the settings that conflict with `--target`, or would install somewhere else. Settings that say where packages
 come from, or which ones are allowed, stay in effect.
 """
-_NEUTRAL_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
+_PIP_RESET_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
 """Variables that cancel the disturbing settings for which pip has no option. They take precedence over pip.conf."""
 
 
@@ -236,12 +236,17 @@ def _run_pip(target: Platform, folder: Path, packages: Iterable[str], environmen
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
     command += ["--no-deps", "--only-binary=:all:", "--implementation=cp", f"--python-version={version}"]
     command += [f"--abi={_interpreter_tag(target)}", *(f"--platform={name}" for name in _list_platform_tags(target))]
-    command += [*_NEUTRAL_OPTIONS, f"--target={folder}", *packages]
-    environment = {**environment, **_NEUTRAL_VARIABLES}
+    command += [*_PIP_RESET_OPTIONS, f"--target={folder}", *packages]
+    environment = {**environment, **_PIP_RESET_VARIABLES}
 
     try:
         result = subprocess.run(
-            command, capture_output=True, text=True, timeout=_TIMEOUT, env=environment, stdin=subprocess.DEVNULL
+            command,
+            capture_output=True,
+            text=True,
+            timeout=_PIP_TIMEOUT_SECONDS,
+            env=environment,
+            stdin=subprocess.DEVNULL,
         )
         failure = (result.stderr.strip() or "pip failed") if result.returncode else ""
     except (OSError, subprocess.TimeoutExpired) as error:
@@ -272,7 +277,7 @@ def _list_platform_tags(target: Platform) -> list[str]:
     # A host runs the wheels for its own glibc and for all older ones, back to glibc 2.5.
     glibc = _parse_libc_version(target.libc)
     names = [f"manylinux_2_{minor}" for minor in range(glibc[1], 4, -1)]
-    names += [name for name, required_glibc in reversed(_OLDER_NAMES.items()) if required_glibc <= glibc]
+    names += [name for name, required_glibc in reversed(_LEGACY_MANYLINUX_TAGS.items()) if required_glibc <= glibc]
     return [f"{name}_{target.architecture}" for name in names]
 
 
@@ -286,9 +291,9 @@ def list_package_files(distributions: Iterable[metadata.Distribution]) -> Mappin
         for file in distribution.files or ():
             path = PurePosixPath(*file.parts)
             is_metadata = path.parts[0].endswith(".dist-info")
-            if ".." in path.parts or path.suffix in _NOT_NEEDED or "tests" in path.parts:
+            if ".." in path.parts or path.suffix in _UNNEEDED_SUFFIXES or "tests" in path.parts:
                 continue
-            if is_metadata and path.name in _OF_THE_INSTALLATION:
+            if is_metadata and path.name in _INSTALLATION_RECORDS:
                 continue
 
             source = Path(str(distribution.locate_file(file)))

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
-from mesosctl.inventory.spec import OWN
+from mesosctl.inventory.spec import COMPONENT_SECTIONS
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
 from mesosctl.shared import client_tls
@@ -52,9 +52,9 @@ class DeclaredTarball(NamedTuple):
 
 def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
-    # Some components, such as monitoring, have an inventory section that is named after their role. `OWN` describes
-    # those sections, and `cluster.own` has their values.
-    role_by_section_class = {section.model: role for role, section in OWN.items()}
+    # Some components, such as monitoring, have an inventory section that is named after their role.
+    # `COMPONENT_SECTIONS` describes those sections, and `cluster.own` has their values.
+    role_by_section_class = {section.model: role for role, section in COMPONENT_SECTIONS.items()}
     component_sections = {role_by_section_class[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **component_sections}.items():
         for key in fields(section):

@@ -55,7 +55,7 @@ def _build_root_login_query(cluster: Cluster) -> str:
     if not masters:
         return ""
     report_lines = 'while read -r _line; do tell root_login "$_line"; done'
-    return f"master={sh(masters[0].ip)}\n{root_login.QUESTION} | {report_lines}\n"
+    return f"master={sh(masters[0].ip)}\n{root_login.SSHD_SETTINGS_COMMAND} | {report_lines}\n"
 
 
 def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:

@@ -32,7 +32,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Resource, Service, is_shared
+from mesosctl.resources.types import Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
@@ -192,7 +192,7 @@ class DriftCheck:
         A real run applies the "shared" resources last. Those restart services that belong to other software.
         """
         resources = self._steps[position].resources(state.cluster, state.cluster.host(host.name), state.facts)
-        return sorted(resources, key=is_shared) if self._mode.write else resources
+        return sorted(resources, key=concerns_foreign_service) if self._mode.write else resources
 
     def _report_finding(self, host: Host, stage: str, finding: StageFinding) -> None:
         """Add a finding to the report as the host's result for the stage. If it has an error, raise that to drop the

@@ -20,7 +20,7 @@ NO_SPACE = "no-space"
 _FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
 """The causes whose fix in KNOWN_CAUSES contains the placeholder `{command}`."""
 
-SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
+KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
         NO_SPACE,
         ("No space left on device", "write error: No space", "You don't have enough free space", "Disk quota exceeded"),
@@ -127,7 +127,7 @@ def make_lock_error(host: str, reason: str, reported_cause: str = "", holder: st
 
 def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | None:
     """Return the id and the fix of the first cause that is `reported_cause` or has a text in `message`, or None."""
-    for cause, signs, fix in SIGNS:
+    for cause, signs, fix in KNOWN_CAUSES:
         if cause == reported_cause or any(sign.lower() in message.lower() for sign in signs):
             return cause, fix.format(command="bootstrap")
     return None
@@ -135,7 +135,7 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
 def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     """Return the failure with a fix that tells the user to run `command`, where it would otherwise say `bootstrap`."""
-    fixes = {cause: fix for cause, _, fix in SIGNS if cause in _FIXED_BY_INSTALLING}
+    fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _FIXED_BY_INSTALLING}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 

@@ -64,7 +64,7 @@ TOPICS = {
     "proxy": proxy,
 }
 """The topics for which the package `facts` has both a Python module and a `.sh` file of that name."""
-IDENTITY = ("identity", "authorities", "record")
+_FINAL_SCRIPTS = ("identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
 
 
@@ -140,7 +140,7 @@ def _build_facts_program(
 def _load_facts_script() -> str:
     """Return the `.sh` files of the package `facts` as one text, without comments and indentation."""
     folder = importlib.resources.files(facts)
-    names = ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
+    names = ("host", "ownership", "firewall", *TOPICS, *_FINAL_SCRIPTS)
     return without_indentation(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
 
 

@@ -72,7 +72,7 @@ class HostProgram:
         Raises TransportError if the host is locked, a resource has failed, or the output is incomplete.
         """
         reader = self.reader
-        execute(self._program, reader.line)
+        execute(self._program, reader.read_line)
         if reader.locked:
             raise make_lock_error(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:

@@ -12,10 +12,10 @@ from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 
 from mesosctl.errors import UsageError
-from mesosctl.model import GIVEN_ROLES, DeclaredCluster, Host, Role
+from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Role
 from mesosctl.support.frozen import frozen
 
-_ROLES = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
+_ROLES = {"slave": Role.AGENT, **{role.value: role for role in LISTED_ROLES}}
 
 
 @frozen()

@@ -34,12 +34,19 @@ from mesosctl.resources.program import Lock
 from mesosctl.resources.reader import ignore_progress
 from mesosctl.transport import TransportError
 
-CUT_OFF = ("interrupted", "timeout", "connection-lost")
+_CAUSES_WHILE_RUNNING = ("interrupted", "timeout", "connection-lost")
 """The causes of a failure after which the program may still be running on the host.
 
 Such a program releases the host's lock itself when it ends.
 """
-NOT_ROOT = ("sudo-password", "sudo-refused", "no-shell", "wrong-user", "password-expired", "account-expired")
+_CAUSES_BEFORE_START = (
+    "sudo-password",
+    "sudo-refused",
+    "no-shell",
+    "wrong-user",
+    "password-expired",
+    "account-expired",
+)
 """The causes of a failure that happens before the program starts, and so before it could take the host's lock."""
 
 
@@ -131,8 +138,8 @@ class ClusterLock:
             if error.cause == LOCK_LOST:
                 self._lost_on = host.name
 
-            never_locked = isinstance(error, LockedError) or (is_first_attempt and error.cause in NOT_ROOT)
-            still_locked = was_held and not unlock and error.cause not in CUT_OFF
+            never_locked = isinstance(error, LockedError) or (is_first_attempt and error.cause in _CAUSES_BEFORE_START)
+            still_locked = was_held and not unlock and error.cause not in _CAUSES_WHILE_RUNNING
             if error.cause == LOCK_LOST or never_locked:
                 del self.hosts[host.name]
             elif still_locked:

@@ -14,9 +14,9 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list, plural
 from mesosctl.transport import TransportError
 
-UNLOCK = "wait for it to finish. If that mesosctl was killed or its machine is off: mesosctl unlock"
+UNLOCK_ADVICE = "wait for it to finish. If that mesosctl was killed or its machine is off: mesosctl unlock"
 """The advice if another operator's run holds the lock."""
-FINISHING = "wait until that program has finished: ending it could leave the host half changed"
+WAIT_ADVICE = "wait until that program has finished: ending it could leave the host half changed"
 """The advice if an interrupted run from this machine has left a program running on the host."""
 
 
@@ -67,7 +67,7 @@ class LockedError(TransportError):
     """Another run has the lock of a host."""
 
     def __init__(self, host: str, holder: Holder) -> None:
-        super().__init__("locked", f"it is locked by {holder}", host=host, fix=UNLOCK)
+        super().__init__("locked", f"it is locked by {holder}", host=host, fix=UNLOCK_ADVICE)
         self.holder = holder
 
 
@@ -106,7 +106,7 @@ def make_locked_refusal(holders: Mapping[str, Holder], control_machine: str) -> 
     If all locks come from that same machine, an interrupted run has left programs running, and the advice is to wait.
     """
     is_leftover = all(holder.control_machine == control_machine for holder in holders.values())
-    return RefusedError(describe_locks(holders), fix=FINISHING if is_leftover else UNLOCK)
+    return RefusedError(describe_locks(holders), fix=WAIT_ADVICE if is_leftover else UNLOCK_ADVICE)
 
 
 def _format_moment(moment: float) -> str:

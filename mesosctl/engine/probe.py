@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 from mesosctl.engine.run import Run
-from mesosctl.engine.scripts import Kind, run_query
+from mesosctl.engine.scripts import ValueCollector, run_query
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
 
@@ -32,7 +32,9 @@ def ask(
     return answers
 
 
-def ask_one(run: Run, host: Host, script: str, make_collector: Callable[[str], Kind], *, timeout: float) -> Kind:
+def ask_one(
+    run: Run, host: Host, script: str, make_collector: Callable[[str], ValueCollector], *, timeout: float
+) -> ValueCollector:
     """Run a script on one host, and return what it printed. Raises TransportError.
 
     `make_collector` gets the nonce, and returns the object that collects the lines. It is usually `PrintedValues`.

@@ -20,7 +20,7 @@ from mesosctl.resources.program import assemble
 TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
 """The definition of the shell function `tell`. `assemble` sets the variable `n` to the nonce."""
 
-Kind = TypeVar("Kind", bound=PrintedValues)
+ValueCollector = TypeVar("ValueCollector", bound=PrintedValues)
 
 
 def render_script(name: str, variables: Mapping[str, str]) -> str:
@@ -38,8 +38,8 @@ def run_query(
     scripts: Sequence[str],
     host: str,
     execute: Callable[[str, Callable[[str], None]], object],
-    make_collector: Callable[[str], Kind],
-) -> Kind:
+    make_collector: Callable[[str], ValueCollector],
+) -> ValueCollector:
     """Run the pieces of shell code in `scripts` as one program on a host, and return the values that it printed.
 
     `execute` runs a program there, and passes each line of output to a callback. `make_collector` gets the nonce, and

@@ -10,7 +10,7 @@ import re
 from collections.abc import Sequence
 
 _TIME = r"\[?\d{4}-\d\d-\d\d[ T][\d:,.]+\]?"
-_HEAD = re.compile(
+_LOG_PREFIX = re.compile(
     r"[IWEF]\d{4} [\d:.]+ +\d+ \S+:\d+\] (EXIT with status \d+: )?"
     rf"|{_TIME}:\S+:ZOO_ERROR@\w+@\d+: "
     rf"|{_TIME} +(\[myid:\w*\] - )?(E|ERROR|FATAL|CRITICAL) +(\[[^]]*\] (- )?)?"
@@ -40,5 +40,5 @@ def find_reason_line(lines: Sequence[str]) -> str:
 def strip_log_prefix(line: str) -> str:
     """Return the message of a log line, without the time, the level and the place in the code."""
     text = line.strip()
-    prefix = _HEAD.match(text)
+    prefix = _LOG_PREFIX.match(text)
     return text[prefix.end() :] if prefix else text

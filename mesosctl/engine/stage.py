@@ -20,7 +20,7 @@ from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.model import Host, Role
 from mesosctl.resources.program import Mode
-from mesosctl.resources.types import Resource, Service, is_shared
+from mesosctl.resources.types import Resource, Service, concerns_foreign_service
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
@@ -210,6 +210,6 @@ class StageRun:
         """Return the stage with only the restarts of shared services, or with everything else."""
         selected: dict[str, list[Resource]] = {}
         for name, resources in self.resources.items():
-            if matching := [resource for resource in resources if is_shared(resource) is shared]:
+            if matching := [resource for resource in resources if concerns_foreign_service(resource) is shared]:
                 selected[name] = matching
         return replace(self, resources=selected)

@@ -44,7 +44,7 @@ MARATHON_FLAGS = (
 
 
 @frozen(kw_only=True)
-class Configured:
+class ServiceConfiguration:
     """The present configuration of a master, an agent or a Marathon."""
 
     runtime: str = ""
@@ -82,10 +82,10 @@ class LoginFacts:
 class MesosFacts:
     """Facts about the Mesos and Marathon of a host: their configuration and data."""
 
-    master: Configured | None = None
+    master: ServiceConfiguration | None = None
     """None if the host does not have this role. The same goes for `agent` and `marathon`."""
-    agent: Configured | None = None
-    marathon: Configured | None = None
+    agent: ServiceConfiguration | None = None
+    marathon: ServiceConfiguration | None = None
     logins: LoginFacts = LoginFacts()
     users: Users = ()
     """The host's copy of the user accounts for the cluster's APIs."""
@@ -233,7 +233,7 @@ def _parse_user_list(answer: PrintedValues) -> Users:
         return ()
 
 
-def _parse_configuration(answer: PrintedValues, program: str) -> Configured | None:
+def _parse_configuration(answer: PrintedValues, program: str) -> ServiceConfiguration | None:
     """Return the current configuration of `mesos-master`, `mesos-agent` or `marathon`, or None if the host has none."""
     runtimes = dict(answer.pairs("mesos_program"))
     if program not in runtimes:
@@ -246,7 +246,7 @@ def _parse_configuration(answer: PrintedValues, program: str) -> Configured | No
     # For an agent that has run, the runtime that wrote its checkpoint counts, and not the one that is installed now.
     checkpoint_runtime = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
 
-    return Configured(
+    return ServiceConfiguration(
         runtime=checkpoint_runtime or runtimes[program],
         started=program in answer.all("mesos_started"),
         flags=_parse_marathon_flags(answer) if program == "marathon" else _parse_mesos_flags(answer, program),

@@ -15,7 +15,7 @@ from dataclasses import field
 from mesosctl.model.known_hosts import matches
 from mesosctl.support.frozen import frozen
 
-QUESTION = """(
+SSHD_SETTINGS_COMMAND = """(
 	set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}
 	PATH=$PATH:/usr/sbin sshd -T -C "user=root,host=$master,addr=$master,laddr=$3,lport=$4" 2>/dev/null |
 		grep -E '^(permitrootlogin|pubkey|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups))'

@@ -16,7 +16,7 @@ from mesosctl.inspection import probe_clients
 from mesosctl.inspection.probe_clients import NameProbe, NameResult, UrlProbe
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import SHOWN
+from mesosctl.support.text import MAX_LISTED_NAMES
 
 _URL_FIXES = {
     "task": (
@@ -25,17 +25,17 @@ _URL_FIXES = {
     ),
 }
 """Advice for a URL that is not served, by `UrlProbe.fault`."""
-_EXEMPT = (
+_PROXY_EXEMPTION_FIX = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
 )
 """Advice for tasks that send the cluster's own DNS names to the proxy."""
-_HOST_LOOKUPS = (
+_HOST_LOOKUP_FIX = (
     "they look names up as their host does: turn off nscd's cache of hosts, and keep `dns` or `resolve` for hosts in "
     "/etc/nsswitch.conf; otherwise `mesosctl logs mesos-names` may show why"
 )
 """Advice for the case that only tasks outside of containers cannot resolve names."""
-_RESTART = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
+_DEFAULT_FIX = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
 """The default advice, with placeholders for the service and the hosts."""
 
 
@@ -53,12 +53,14 @@ class ClientWays:
         lists that app with a reason.
         """
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
-            yield _make_problem("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
+            yield _make_problem(
+                "names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _PROXY_EXEMPTION_FIX
+            )
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
             # The client `command` stands for a task that runs outside of any container.
             only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
-            fix = _HOST_LOOKUPS if only_lookups else ""
+            fix = _HOST_LOOKUP_FIX if only_lookups else ""
             yield _make_problem("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
 
         by_fault: dict[str, list[UrlProbe]] = {}
@@ -105,7 +107,13 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
 def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
     """Return one problem that lists the first few failed probes. Without `fix`, it advises to restart `service`."""
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
-    lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]
-    if len(failed) > SHOWN:
-        lines.append(f"and {len(failed) - SHOWN} more")
-    return Problem(id, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])), title=title)
+    lines = [f"{probe.host}: {probe.failure}" for probe in failed[:MAX_LISTED_NAMES]]
+    if len(failed) > MAX_LISTED_NAMES:
+        lines.append(f"and {len(failed) - MAX_LISTED_NAMES} more")
+    return Problem(
+        id,
+        hosts,
+        "\n".join(lines),
+        fix or _DEFAULT_FIX.format(service, ",".join(hosts[:MAX_LISTED_NAMES])),
+        title=title,
+    )

@@ -17,13 +17,13 @@ from mesosctl.clients import zookeeper
 from mesosctl.clients.volumes import Task, report_from_disk
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list, list_some, plural
 from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE
+from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE_ADVICE
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import minority
 from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_data
@@ -98,7 +98,7 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
             return None
         task_list = _describe_tasks(tasks)
         evidence = f"it is running without the state of the Marathon that started {task_list}. They are still running"
-        return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
+        return Problem(LOST_DATA, servers, evidence, RESTORE_ADVICE, title="ZooKeeper has lost its data")
 
     # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any commits.
     directories = find_emptied_servers(cluster, facts)
@@ -108,7 +108,7 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
     evidence = f"{', '.join(directories)} has no data on any server"
     if tasks := list_marathon_tasks(cluster, facts):
         evidence += f". The agents are still running {_describe_tasks(tasks)}"
-    fix = f"if a disk is not mounted, mount it. Otherwise {RESTORE}"
+    fix = f"if a disk is not mounted, mount it. Otherwise {RESTORE_ADVICE}"
     return Problem(LOST_DATA, servers, evidence, fix, title="ZooKeeper has lost its data")
 
 
@@ -135,7 +135,7 @@ def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     evidence = f"ZooKeeper has no data on {host_list(list(servers), 60)}, although the cluster has run before"
     if tasks := list_marathon_tasks(cluster, facts):
         evidence += f". The agents are still running {_describe_tasks(tasks)}"
-    return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
+    return Problem(LOST_DATA, servers, evidence, RESTORE_ADVICE, title="ZooKeeper has lost its data")
 
 
 def list_marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
@@ -187,7 +187,7 @@ def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers:
     return [task for task in tasks if task.framework_id not in (current, *abandoned)]
 
 
-def _has_id_in_zookeeper(cluster: Cluster, marathon: Configured) -> bool:
+def _has_id_in_zookeeper(cluster: Cluster, marathon: ServiceConfiguration) -> bool:
     """Whether a Marathon keeps its framework id where `read_framework_ids` looks for it."""
     in_zookeeper = marathon.flags.get("internal_store_backend", "zk") == "zk"
     return marathon.runtime == "bundled" and in_zookeeper and marathon.zk_path == cluster.marathon.zk_path

@@ -29,20 +29,20 @@ from mesosctl.engine.failure_causes import NO_SPACE
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.inspection import unfinished_upgrade
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.security import vault
-from mesosctl.support.text import SHOWN, plural
+from mesosctl.support.text import MAX_LISTED_NAMES, plural
 from mesosctl.tasks.common import configuration_directory, set_aside
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
-from mesosctl.tasks.mesos.master import Masters, MasterState
+from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.monitoring.certificate_expiry import suggest_renewal_commands
 from mesosctl.tasks.safety_checks import authority, zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
@@ -51,7 +51,7 @@ from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_da
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
-CHECKS = {
+CHECK_TITLES = {
     "ssh": "unreachable",
     "sudo": "no root access",
     "address": "wrong address",
@@ -66,7 +66,7 @@ CHECKS = {
 
 They are reported in this order.
 """
-COMMANDS = {
+DIAGNOSTIC_COMMANDS = {
     NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
     "clock-skew": "`mesosctl check --fix --limit {hosts}` starts one if none is running",
     "ports": "`mesosctl exec --limit {hosts} ss -ltnp` shows what is listening",
@@ -75,7 +75,7 @@ COMMANDS = {
 """Commands that help to investigate a cause which has no single fix, by the id of the cause."""
 
 
-ENDS_SOON = "certificate expires soon"
+EXPIRES_SOON_TITLE = "certificate expires soon"
 """The title of a cause that has not broken anything yet."""
 
 
@@ -123,7 +123,7 @@ def diagnose(
 
 def find_faulty_hosts(causes: Iterable[Problem]) -> set[str]:
     """Return the hosts on which these causes have broken something. A certificate that expires soon does not count."""
-    return _collect_hosts(cause for cause in causes if cause.title != ENDS_SOON)
+    return _collect_hosts(cause for cause in causes if cause.title != EXPIRES_SOON_TITLE)
 
 
 def describe_effects(status: ClusterStatus) -> list[str]:
@@ -157,7 +157,7 @@ def _collect_hosts(causes: Iterable[Problem]) -> set[str]:
 
 def _with_command(cause: Problem) -> Problem:
     """Return the cause with its command from `DIAGNOSTIC_COMMANDS`, if any, appended to the fix."""
-    command = COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:SHOWN]))
+    command = DIAGNOSTIC_COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:MAX_LISTED_NAMES]))
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
 
@@ -166,20 +166,22 @@ def _find_emptied_zookeepers(cluster: Cluster, facts: Mapping[str, Facts]) -> It
     is_data_left = any(get_server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in find_emptied_servers(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if is_data_left else "")
-        fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if is_data_left else zookeeper_members.RESTORE
+        fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if is_data_left else zookeeper_members.RESTORE_ADVICE
         yield Problem("zookeeper-data", tuple(names), evidence, fix, title="ZooKeeper has lost its data")
 
 
 def _find_outdated_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a cause for the hosts that still use secrets which a rotation has replaced."""
     if hosts := authority.find_hosts_behind(cluster, facts):
-        yield Problem(authority.RETIRED_SECRETS, hosts, authority.BEHIND, BOOTSTRAP, title="outdated secrets")
+        yield Problem(
+            authority.RETIRED_SECRETS, hosts, authority.HOST_BEHIND_MESSAGE, BOOTSTRAP, title="outdated secrets"
+        )
 
 
 def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
     """Return the errors among the findings that `CHECK_TITLES` lists, in its order and with its titles."""
     errors = [finding for finding in findings if finding.severity is Severity.ERROR]
-    return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
+    return (replace(error, title=title) for id, title in CHECK_TITLES.items() for error in errors if error.id == id)
 
 
 def _select_host_problems(
@@ -256,7 +258,7 @@ def _check_expiry(expiry: datetime, host: str, fix: str, now: datetime) -> Probl
     """Return a cause if a certificate has expired or will expire soon, and otherwise None."""
     if expiry - now > EXPIRES_SOON:
         return None
-    title = "expired certificate" if expiry <= now else ENDS_SOON
+    title = "expired certificate" if expiry <= now else EXPIRES_SOON_TITLE
     return Problem("certificate", (host,), f"valid until {expiry:%Y-%m-%d}", fix, title=title)
 
 
@@ -283,7 +285,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
     masters.
     """
 
-    def list_programs(role: Role) -> dict[str, Configured]:
+    def list_programs(role: Role) -> dict[str, ServiceConfiguration]:
         """Return the current configuration of a role's program on each host that has it."""
         programs = {
             name: getattr(host_facts.mesos, role) for name, host_facts in facts.items() if cluster.host(name).has(role)
@@ -321,7 +323,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 def _find_unregistered_agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Yield a cause for each agent that is running, but is not registered although a master leads."""
     masters = status.healths.get("masters")
-    if not (isinstance(masters, Masters) and masters.leaders):
+    if not (isinstance(masters, MastersHealth) and masters.leaders):
         return
 
     for host in status.hosts:
@@ -380,7 +382,7 @@ def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
     """Whether `health` is the masters' health, and they lack only agents whose hosts already have a cause."""
-    if not isinstance(health, Masters):
+    if not isinstance(health, MastersHealth):
         return False
     absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
     # Would the masters be healthy if those agents were registered?
@@ -393,7 +395,7 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
     An unhealthy Marathon that is not subscribed does not count, because it is reported as a cause of its own.
     """
     masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
-    address = masters.address if isinstance(masters, Masters) else "MASTER"
+    address = masters.address if isinstance(masters, MastersHealth) else "MASTER"
 
     for host in status.hosts:
         state = host.standings.get(Role.MASTER)

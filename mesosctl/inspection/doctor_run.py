@@ -34,7 +34,7 @@ from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import run_fault_checks
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.deep_survey import gather_deeply
-from mesosctl.inspection.doctor import ENDS_SOON, diagnose, fetch_installed_certificates, find_faulty_hosts
+from mesosctl.inspection.doctor import EXPIRES_SOON_TITLE, diagnose, fetch_installed_certificates, find_faulty_hosts
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
 from mesosctl.inspection.proxy import proxy_causes, proxy_processes
 from mesosctl.inspection.proxy.proxy_processes import OutdatedTask
@@ -134,7 +134,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     orphans = orphaned_volumes.find_orphaned(cluster, run.facts, status)
     causes += orphans.list_causes()
     # Report stuck apps only if nothing else is broken, because they may be mere symptoms of any other cause.
-    if all(cause.title == ENDS_SOON for cause in causes):
+    if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
         causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
     causes += work_causes.find_held_apps_and_jobs(status)
     causes += state_folder.find_clusters_sharing_secrets(cluster)

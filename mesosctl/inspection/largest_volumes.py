@@ -19,13 +19,13 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.disks import find_problems
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
-from mesosctl.support.text import SHOWN, printable_line
+from mesosctl.support.text import MAX_LISTED_NAMES, printable_line
 from mesosctl.tasks.status import HostStatus
 
 VolumeLines = Mapping[tuple[str, str], str]
 """A line of text about each disk's largest volumes. The key is the host's name and the text of the disk's problem."""
 
-MOST_VOLUMES = 3
+MAX_LISTED_VOLUMES = 3
 
 
 def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
@@ -59,14 +59,14 @@ def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
     extended = []
     for problem in problems:
         about_disks = [lines[host, problem.text] for host in problem.hosts if (host, problem.text) in lines]
-        extended.append(replace(problem, text="\n".join([problem.text, *about_disks[:SHOWN]])))
+        extended.append(replace(problem, text="\n".join([problem.text, *about_disks[:MAX_LISTED_NAMES]])))
     return extended
 
 
 def describe_largest(volumes: Iterable[StoredVolume]) -> str:
     """Return a list of the largest few volumes as text, such as `data of /db, 412 MB (200 MB are reserved)`."""
     descriptions = []
-    for volume in sorted(volumes, key=lambda volume: volume.used_bytes or 0, reverse=True)[:MOST_VOLUMES]:
+    for volume in sorted(volumes, key=lambda volume: volume.used_bytes or 0, reverse=True)[:MAX_LISTED_VOLUMES]:
         name = f"{volume.container_path} of {volume.app}" if volume.app else volume.id
         description = f"{printable_line(name)}, {(volume.used_bytes or 0) // 2**20} MB"
         if volume.is_over_size:

@@ -25,12 +25,12 @@ from mesosctl.model import Host
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 
-IN_FILE = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)[,.](\d{3})\s*")
+FILE_TIMESTAMP = re.compile(r"(\d{4}-\d\d-\d\d)[ T](\d\d:\d\d:\d\d)[,.](\d{3})\s*")
 """Matches the timestamp at the beginning of a line of a log file."""
-IN_JOURNAL = re.compile(r"(\d+\.\d+) \S+ ")
+JOURNAL_TIMESTAMP = re.compile(r"(\d+\.\d+) \S+ ")
 """Matches the timestamp and host name at the beginning of a line of the journal."""
-UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
-FOLLOWED_FOR = 365 * 86400.0
+SECONDS_PER_UNIT = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+FOLLOW_TIMEOUT = 365 * 86400.0
 """The time limit for following a log, in seconds. In practice the user interrupts it first."""
 LONGEST_AGE = 50 * 365 * 86400
 """The largest age for `--since`, in seconds. It is older than any log, but still leads to a time after 1970."""
@@ -69,7 +69,7 @@ def parse_since(text: str) -> Since:
     """Parse an age such as `10m`, `2h` or `3d`, or a local date and time in ISO 8601. Raises UsageError."""
     if match := re.fullmatch(r"(\d+)([smhd])", text):
         number, unit = match.groups()
-        return timedelta(seconds=min(int(number) * UNITS[unit], LONGEST_AGE))
+        return timedelta(seconds=min(int(number) * SECONDS_PER_UNIT[unit], LONGEST_AGE))
     try:
         return datetime.fromisoformat(text)
     except ValueError:
@@ -91,24 +91,24 @@ class LogReader(PrintedValues):
         self._host = host
         self._mask = mask
         self._take = take
-        self._last = {"file": 0.0, "journal": 0.0}
+        self._last_timestamps = {"file": 0.0, "journal": 0.0}
         """The latest timestamp from each of the two sources, or 0 before the first."""
 
     def add_line(self, line: str) -> None:
         """Handle one line of the script's output. Lines that are not from a log are left to the base class."""
         key, _, text = line.removeprefix(self._prefix).partition(" ")
-        if not line.startswith(self._prefix) or key not in self._last:
+        if not line.startswith(self._prefix) or key not in self._last_timestamps:
             super().add_line(line)
             return
 
-        match = (IN_FILE if key == "file" else IN_JOURNAL).match(text)
+        match = (FILE_TIMESTAMP if key == "file" else JOURNAL_TIMESTAMP).match(text)
         if match:
-            self._last[key] = self._parse_file_time(match) if key == "file" else float(match[1])
+            self._last_timestamps[key] = self._parse_file_time(match) if key == "file" else float(match[1])
             text = text[match.end() :]
-        elif not self._last[key]:
+        elif not self._last_timestamps[key]:
             # This is the rest of an entry that began before the requested time.
             return
-        self._take(LogLine(time=self._last[key], host=self._host, text=self._mask(text), follows=not match))
+        self._take(LogLine(time=self._last_timestamps[key], host=self._host, text=self._mask(text), follows=not match))
 
     def _parse_file_time(self, match: re.Match[str]) -> float:
         """Return a log file's timestamp as seconds since 1970, using the time zone that the host has reported."""
@@ -160,7 +160,7 @@ def _stream_logs(
     )
 
     def read_host(host: Host) -> None:
-        timeout = FOLLOWED_FOR if follow else run.options.host_timeout
+        timeout = FOLLOW_TIMEOUT if follow else run.options.host_timeout
         ask_one(run, host, body, lambda nonce: LogReader(host.name, nonce, run.mask, take), timeout=timeout)
 
     run.on_hosts("logs", [host for host in run.alive if host.has(component.role)], read_host)

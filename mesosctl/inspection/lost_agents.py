@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.support.text import list_some, printable
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.marathon.component import MarathonHealth
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 
 _NO_ANSWER = ("unreachable", "timeout")
 """The SSH failures that a host without power causes.
@@ -47,7 +47,7 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
     silent = {host.host for host in status.hosts if host.failure and host.failure.cause in _NO_ANSWER}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
     masters = status.healths.get("masters")
-    has_leading_master = isinstance(masters, Masters) and bool(masters.leaders)
+    has_leading_master = isinstance(masters, MastersHealth) and bool(masters.leaders)
     # `disasters` means that ZooKeeper has lost its data or its quorum.
     if not agents or status.disasters or not has_leading_master:
         return list(causes)

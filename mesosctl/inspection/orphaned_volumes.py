@@ -22,7 +22,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
 
 ID = "orphaned-volume"
-SHOWN = 5
+MAX_LISTED_VOLUMES = 5
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,9 +91,9 @@ def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: Clus
 
 
 def _make_problem(volumes: Sequence[Volume], fix: str) -> Problem:
-    lines = [f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes[:SHOWN]]
-    if len(volumes) > SHOWN:
-        lines.append(f"and {len(volumes) - SHOWN} more")
+    lines = [f"{volume.app}: {volume.path} on {volume.host}" for volume in volumes[:MAX_LISTED_VOLUMES]]
+    if len(volumes) > MAX_LISTED_VOLUMES:
+        lines.append(f"and {len(volumes) - MAX_LISTED_VOLUMES} more")
     lines.append("The data are intact, but Marathon has a new framework id, and no instance will get these volumes")
     hosts = tuple(dict.fromkeys(volume.host for volume in volumes))
     return Problem(ID, hosts, "\n".join(lines), fix, title="orphaned volumes")

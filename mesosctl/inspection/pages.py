@@ -16,7 +16,7 @@ from mesosctl.clients import endpoints
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.marathon.component import MarathonHealth
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.transport.route import Routes, Way
 
 FIRST_UNPRIVILEGED_PORT = 1024
@@ -77,7 +77,11 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
 
 
 def _get_leader(cluster: Cluster, health: object) -> Host | None:
-    return cluster.host(health.leaders[0]) if isinstance(health, MarathonHealth | Masters) and health.leaders else None
+    return (
+        cluster.host(health.leaders[0])
+        if isinstance(health, MarathonHealth | MastersHealth) and health.leaders
+        else None
+    )
 
 
 def _choose_local_port(remote: int, *, taken: Container[int]) -> int:

@@ -28,7 +28,7 @@ OFFER_SECONDS = 5.0
 LAUNCH_SECONDS = 30.0
 """How much longer to wait for the launched tasks to run."""
 _STARTING = ("TASK_STAGING", "TASK_STARTING")
-_NOT_THE_AGENT = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
+_BLAMELESS_REASONS = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
 """Reasons for a task's failure that are not the agent's fault."""
 
 
@@ -113,7 +113,7 @@ def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple
         message = without_unprintable(status.get("message") or status["state"])
         if status["state"] == "TASK_RUNNING":
             task.running = True
-        elif status.get("reason") in _NOT_THE_AGENT:
+        elif status.get("reason") in _BLAMELESS_REASONS:
             task.skipped = message
         else:
             task.failure = message

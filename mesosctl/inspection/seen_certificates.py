@@ -14,7 +14,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.transport import TransportError, certificate_ends
 
-SECONDS = 10.0
+ANSWER_TIMEOUT = 10.0
 """How long to wait for the host's answer."""
 
 
@@ -33,6 +33,6 @@ def record_certificate_expiry(run: Run) -> None:
     # The command itself has succeeded, and must not fail because of this extra question.
     with suppress(TransportError):
         host = hosts[0]
-        answer = ask_one(run, host, script, PrintedValues, timeout=SECONDS)
+        answer = ask_one(run, host, script, PrintedValues, timeout=ANSWER_TIMEOUT)
         expiries = certificate_expiry.parse_certificate_answers(answer.all("certificates"))
         certificate_ends.record_expiries(host.name, expiries)

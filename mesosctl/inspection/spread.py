@@ -16,7 +16,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
-from mesosctl.support.text import SHOWN, host_list
+from mesosctl.support.text import MAX_LISTED_NAMES, host_list
 
 ONE_HOST = "one-host"
 _CONSTRAINT = '["hostname", "GROUP_BY"]'
@@ -45,15 +45,15 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
     # `app.active` has the instances that run or are starting. They are all on the host of the first one.
     evidence = [
         f"{app.id} has all {len(app.active)} instances on {app.active[0].host}; {host_list(others, 40)} would suit it"
-        for app, others in affected[:SHOWN]
+        for app, others in affected[:MAX_LISTED_NAMES]
     ]
-    if len(affected) > SHOWN:
-        evidence.append(f"and {len(affected) - SHOWN} more")
+    if len(affected) > MAX_LISTED_NAMES:
+        evidence.append(f"and {len(affected) - MAX_LISTED_NAMES} more")
     warning = Problem(
         ONE_HOST,
         tuple(sorted({app.active[0].host for app, _ in affected})),
         "\n".join(evidence),
-        "; ".join(dict.fromkeys(_suggest_fix(app) for app, _ in affected[:SHOWN])),
+        "; ".join(dict.fromkeys(_suggest_fix(app) for app, _ in affected[:MAX_LISTED_NAMES])),
         title="apps that depend on a single host",
         apps=tuple(app.id for app, _ in affected),
         severity=Severity.WARNING,

@@ -24,7 +24,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
-_QUESTION = r"""{
+_LIST_KEYS_SCRIPT = r"""{
 	each_file list_keys
 	printf '%s\n' "$settings" | sed -n '/ none$/d; s/^authorizedkeyscommand /command\t/p'
 } | sed "s/\t/ /; s/^/$n /"
@@ -42,7 +42,7 @@ class Section(StrEnum):
 
 
 @frozen(kw_only=True)
-class KeyPlace:
+class KeyOccurrence:
     """One occurrence of a key: a line in an authorized_keys file on a host."""
 
     host: str
@@ -62,7 +62,7 @@ class KeyPlace:
 class KeySearch:
     """The result of searching the hosts: the keys in mesosctl's blocks, and the revoked keys wherever they are."""
 
-    places: list[KeyPlace] = field(default_factory=list)
+    places: list[KeyOccurrence] = field(default_factory=list)
     unsearched: dict[str, list[str]] = field(default_factory=dict)
     """By host, the accounts whose files could not be read in time."""
     commands: dict[str, str] = field(default_factory=dict)
@@ -81,7 +81,7 @@ class ListedKey:
     file: Path | None = None
     """The path of the private key, if it is this machine's."""
     is_revoked: bool = False
-    places: Sequence[KeyPlace] = ()
+    places: Sequence[KeyOccurrence] = ()
 
 
 @frozen(kw_only=True)
@@ -98,7 +98,7 @@ def list_keys(run: Run) -> KeyList:
     result = search_accounts(run, revoked)
 
     revoked_keys = {extract_key(line) for line in revoked.splitlines()}
-    places: dict[str, list[KeyPlace]] = {}
+    places: dict[str, list[KeyOccurrence]] = {}
     for place in result.places:
         places.setdefault(place.key, []).append(place)
 
@@ -117,7 +117,7 @@ def list_keys(run: Run) -> KeyList:
 
 def search_accounts(run: Run, revoked: str) -> KeySearch:
     """Search all accounts on the run's hosts for keys. `revoked` has one public key on each line."""
-    program = accounts.build_program(revoked, is_thorough=True) + _QUESTION
+    program = accounts.build_program(revoked, is_thorough=True) + _LIST_KEYS_SCRIPT
     answers: dict[str, PrintedValues] = {}
 
     def ask(host: Host) -> None:
@@ -136,7 +136,7 @@ def search_accounts(run: Run, revoked: str) -> KeySearch:
     return result
 
 
-def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
+def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyOccurrence]:
     """Parse lines of the form `ACCOUNT<tab>FILE<tab>IS_READ<tab>SECTION LINE`, and skip malformed ones."""
     for value in answer.all("key"):
         # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.
@@ -144,7 +144,7 @@ def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyPlace]:
         section, _, line = fields[-1].partition(" ")
         if len(fields) == 4 and section in tuple(Section):
             account, file, is_read, _ = fields
-            yield KeyPlace(
+            yield KeyOccurrence(
                 host=host, account=account, file=file, section=Section(section), line=line, is_accepted=is_read != "0"
             )
 

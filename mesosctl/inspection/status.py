@@ -35,7 +35,7 @@ from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, AgentState, suggest_starting_docker
-from mesosctl.tasks.mesos.master import Masters, MasterState
+from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.mesos.service import MASTER
@@ -259,7 +259,7 @@ def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStat
 def _is_electing(status: ClusterStatus) -> bool:
     """Whether the masters or the Marathons have no leader at the moment."""
     healths = status.healths.values()
-    return any(isinstance(health, Masters | MarathonHealth) and not health.leaders for health in healths)
+    return any(isinstance(health, MastersHealth | MarathonHealth) and not health.leaders for health in healths)
 
 
 def _runs_a_master(status: ClusterStatus) -> bool:

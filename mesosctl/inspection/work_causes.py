@@ -15,24 +15,24 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import ENDS_SOON
+from mesosctl.inspection.doctor import EXPIRES_SOON_TITLE
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
 from mesosctl.shared.marathon_model.answers.serving import UrlReason
 from mesosctl.support.expiry import AUTHORITY
-from mesosctl.support.text import SHOWN
+from mesosctl.support.text import MAX_LISTED_NAMES
 from mesosctl.tasks.common import agent_hostname, set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, suggest_starting_docker
-from mesosctl.tasks.mesos.master import Masters, MasterState
+from mesosctl.tasks.mesos.master import MastersHealth, MasterState
 from mesosctl.tasks.ports import list_outgoing_connections
 
 JOB_BLOCKED = "job-blocked"
 
-_LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
+_LACK_OF_AGENTS_REASONS = ("resources", "ports", "constraint", "no-offers")
 """The reasons for an app to wait that one more agent might remove."""
 _OWN_FAULTS = (
     "port-closed",
@@ -49,7 +49,7 @@ All other reasons are the cluster's fault.
 def list_drained_agents(status: ClusterStatus) -> tuple[str, ...]:
     """Return the agents that are drained or being drained."""
     masters = status.healths.get("masters")
-    return (*masters.drained, *masters.draining) if isinstance(masters, Masters) else ()
+    return (*masters.drained, *masters.draining) if isinstance(masters, MastersHealth) else ()
 
 
 def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
@@ -59,7 +59,7 @@ def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Pro
     """
     agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
     awaiting_volume = [app for app in status.troubled if app.cause == "volume"]
-    awaiting_room = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
+    awaiting_room = [app for app in status.troubled if app.cause in _LACK_OF_AGENTS_REASONS]
 
     for host in sorted({host for app in awaiting_volume for host in app.hosts}):
         apps = [app for app in awaiting_volume if host in app.hosts]
@@ -72,7 +72,9 @@ def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Pro
             yield _make_app_cause("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
 
     if awaiting_room and (hosts := list_drained_agents(status)):
-        fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
+        fix = (
+            f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:MAX_LISTED_NAMES])}"
+        )
         yield _make_app_cause("drained", "apps wait while an agent is drained", hosts, awaiting_room, fix)
 
 
@@ -201,7 +203,7 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
     for verdict, failed_probes in failed.items():
         hosts = tuple(probe.host for probe in failed_probes)
         title = "tasks' logs cannot be read"
-        fix = f"mesosctl logs mesos-agent --limit {','.join(hosts[:SHOWN])} shows why"
+        fix = f"mesosctl logs mesos-agent --limit {','.join(hosts[:MAX_LISTED_NAMES])} shows why"
         if verdict is ProbeVerdict.LAUNCH:
             title = "tasks cannot be launched"
         elif verdict is ProbeVerdict.PORT:
@@ -211,7 +213,7 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
         yield Problem(
             verdict,
             hosts,
-            "\n".join(f"{probe.host}: {probe.message}" for probe in failed_probes[:SHOWN]),
+            "\n".join(f"{probe.host}: {probe.message}" for probe in failed_probes[:MAX_LISTED_NAMES]),
             fix,
             title=title,
         )
@@ -243,7 +245,7 @@ def find_expiring_ca(cluster: Cluster, status: ClusterStatus) -> Iterator[Proble
         if notice.id == "authority" and notice.severity is Severity.ERROR:
             yield replace(notice, title="expired certificate authority")
         elif notice.id == "authority" and AUTHORITY in status.in_last_days:
-            yield replace(notice, title=ENDS_SOON)
+            yield replace(notice, title=EXPIRES_SOON_TITLE)
 
 
 def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:
@@ -256,7 +258,7 @@ def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:
 
     for fix, failures in by_fix.items():
         hosts = tuple(dict.fromkeys(host for host, _ in failures))
-        evidence = "\n".join(f"{host}: {message}" for host, message in failures[:SHOWN])
+        evidence = "\n".join(f"{host}: {message}" for host, message in failures[:MAX_LISTED_NAMES])
         yield Problem(acme.CAUSE, hosts, evidence, fix, title="failed certificate orders")
 
 
@@ -273,5 +275,5 @@ def _make_app_cause(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[
 
 def _join_first_lines(lines: Sequence[str]) -> str:
     """Join the first few lines, and say how many more there are."""
-    more = [f"and {len(lines) - SHOWN} more"] if len(lines) > SHOWN else []
-    return "\n".join([*lines[:SHOWN], *more])
+    more = [f"and {len(lines) - MAX_LISTED_NAMES} more"] if len(lines) > MAX_LISTED_NAMES else []
+    return "\n".join([*lines[:MAX_LISTED_NAMES], *more])

@@ -22,7 +22,7 @@ from typing import Any
 
 from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, gateways, host_settings, spec_lists
-from mesosctl.inventory.spec import OWN
+from mesosctl.inventory.spec import COMPONENT_SECTIONS
 from mesosctl.model import DeclaredCluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls, learned
 from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
@@ -82,9 +82,9 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     if omits_edition:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
-    # `OWN` lists the sections that a component declares itself (monitoring and ingress). An absent one gets its
-    # defaults.
-    component_settings = [values.pop(role, None) or section.model() for role, section in OWN.items()]
+    # `COMPONENT_SECTIONS` lists the sections that a component declares itself (monitoring and ingress). An absent one
+    # gets its defaults.
+    component_settings = [values.pop(role, None) or section.model() for role, section in COMPONENT_SECTIONS.items()]
     cluster = DeclaredCluster(
         name=name,
         origins=Origins(

@@ -32,9 +32,9 @@ from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
-_VOLATILE = ("/tmp", "/run", "/var/run", "/dev/shm")
+_VOLATILE_DIRECTORIES = ("/tmp", "/run", "/var/run", "/dev/shm")
 """Directories that a reboot empties."""
-_SYSTEM = (
+_VITAL_DIRECTORIES = (
     "/bin",
     "/dev",
     "/etc",
@@ -53,7 +53,7 @@ _SYSTEM = (
 
 A service's directory is given to the service's user. Doing that to one of these directories would break the host.
 """
-_SHARED = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
+_SHARED_DIRECTORIES = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
 """Other directories of the operating system, which no service should have to itself."""
 _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
@@ -371,7 +371,7 @@ def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         (("zookeeper", "data_dir"), cluster.zookeeper.data_dir),
         (("zookeeper", "data_log_dir"), cluster.zookeeper.data_log_dir or ""),
     ):
-        if any(directory == volatile or directory.startswith(volatile + "/") for volatile in _VOLATILE):
+        if any(directory == volatile or directory.startswith(volatile + "/") for volatile in _VOLATILE_DIRECTORIES):
             message = f"{directory} is emptied by a reboot, but its contents must survive one"
             reader.complain(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
 
@@ -415,7 +415,13 @@ def _check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
         from mesosctl.inventory import disks
 
-        disks.check_disks(cluster, _list_service_directories(cluster), (*_SYSTEM, *_SHARED), _VOLATILE, reader)
+        disks.check_disks(
+            cluster,
+            _list_service_directories(cluster),
+            (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES),
+            _VOLATILE_DIRECTORIES,
+            reader,
+        )
 
 
 def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -426,7 +432,7 @@ def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) 
     """
     # An SSH user other than root needs access to /home.
     has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
-    vital = (*_SYSTEM, "/home") if has_non_root_user else _SYSTEM
+    vital = (*_VITAL_DIRECTORIES, "/home") if has_non_root_user else _VITAL_DIRECTORIES
     work_dirs = [(path, directory, Role.AGENT) for path, directory in _collect_work_dirs(cluster).items()]
 
     for path, directory, role in (*_list_service_directories(cluster), *work_dirs):
@@ -434,7 +440,7 @@ def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) 
         runs_as_root = is_root_zookeeper or role not in (Role.ZOOKEEPER, Role.MONITORING)
         top_level_key = path[0]
         service = "mesos" if role is Role.AGENT else top_level_key
-        if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
+        if directory in (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES) and cluster.with_role(role):
             parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
             is_impossible = directory in ("/proc", "/sys") or (directory in vital and not runs_as_root)
             reader.complain(

@@ -51,7 +51,7 @@ class Document:
         self._text = data.decode("utf-8-sig", "replace")
         self._line_starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
         self._newline = "\r\n" if "\r\n" in self._text else "\n"
-        root = parse_yaml(self._text, _give_up)
+        root = parse_yaml(self._text, _raise_unsafe_edit)
         if not isinstance(root, nodes.Mapping):
             raise UnsafeEdit
         self._root = root
@@ -336,7 +336,7 @@ _REMOVED = object()
 """Stands for a removed key in the expected changes of an edit."""
 
 
-def _give_up(mark: nodes.Mark, message: str) -> None:
+def _raise_unsafe_edit(mark: nodes.Mark, message: str) -> None:
     """Handle a problem that the YAML parser reports."""
     raise UnsafeEdit
 

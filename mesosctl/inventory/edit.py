@@ -43,7 +43,7 @@ from mesosctl.support.text import decode_text, detect_utf16
 _NAME_KEYS = ("name", "cluster")
 """The two keys under which an inventory may give the cluster's name."""
 _SCHEMES = ("http", "https", "ftp")
-_KEY_FILE = ("key", "passphrase", "config")
+_KEY_FILE_KEYS = ("key", "passphrase", "config")
 """The keys of `ssh` that say which key file and SSH configuration to use."""
 _ACCOUNT_KEYS = ("user", "password", "sudo", "sudo_password")
 
@@ -65,7 +65,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     with _refusing_unsafe_edits(path, f"delete the host {name} {where}, then bootstrap"):
         list_paths = (*_find_role_lists(document), *_find_set_lists(document))
         document = document.with_items(dict.fromkeys(list_paths, _make_host_replacer(host, lambda entry: [])))
-        for section_path in _find_own_entries(document, host):
+        for section_path in _find_own_sections(document, host):
             document = document.without_key(section_path)
         if not cluster.origins.has_lists:
             document = document.without_key(("hosts", name))
@@ -116,7 +116,7 @@ def with_successor(
         role_list_changes = dict.fromkeys(_find_role_lists(document), make_item_change(make_list_entry))
         set_list_changes = dict.fromkeys(_find_set_lists(document), make_item_change(make_set_member))
         document = document.with_items(role_list_changes | set_list_changes)
-        for section_path in _find_own_entries(document, host):
+        for section_path in _find_own_sections(document, host):
             document = _with_copy_of_settings(document, section_path, make_set_member(section_path[-1]), keep=keep)
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
@@ -336,7 +336,7 @@ def _copy_ssh_login(document: Document, peer: Host | None, cluster: DeclaredClus
     Without a peer, return only the settings for the key file, from the first host.
     """
     ssh = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
-    keys = (*_KEY_FILE, *_ACCOUNT_KEYS) if peer else _KEY_FILE
+    keys = (*_KEY_FILE_KEYS, *_ACCOUNT_KEYS) if peer else _KEY_FILE_KEYS
     return {key: ssh[key] for key in keys if ssh.get(key) is not None}
 
 
@@ -349,7 +349,7 @@ def _find_set_lists(document: Document) -> list[KeyPath]:
     return [(host_settings.KEY, name, "hosts") for name in document.value((host_settings.KEY,)) or ()]
 
 
-def _find_own_entries(document: Document, host: Host) -> list[KeyPath]:
+def _find_own_sections(document: Document, host: Host) -> list[KeyPath]:
     """Return the paths of the sections of `host_settings` that are named after the host, and are not sets."""
     sections = ((host_settings.KEY, key) for key in dict.fromkeys((host.name, host.entry)))
     return [section for section in sections if document.node(section) and document.value((*section, "hosts")) is None]

@@ -29,7 +29,7 @@ from typing import Any
 from mesosctl.model import AnyCluster, DeclaredCluster, FirewallMode, Role
 from mesosctl.model.cluster import FIRST_EDITION, LATEST_EDITION
 from mesosctl.model.distribution import Capability
-from mesosctl.model.learned import key_of
+from mesosctl.model.learned import describe_role_setting
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.support.frozen import frozen
@@ -68,7 +68,7 @@ class Default:
         return tuple(self.key.split("."))
 
 
-def _hosts_avoid_network_of_names(cluster: DeclaredCluster) -> bool:
+def _has_no_host_in_names_network(cluster: DeclaredCluster) -> bool:
     """Return whether no host has an IP address in `names.network`."""
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
@@ -91,14 +91,16 @@ def _need_capability(capability: Capability) -> Need:
 # Only mesosctl's bundled runtime has KNOWN_FLAGS. Other distributions of Mesos may run a Marathon that lacks a feature,
 # and an inventory does not say which Marathon they run.
 _KNOWN_MARATHON = _need_capability(Capability.KNOWN_FLAGS)
-_SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
-_INGRESS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles")
-_MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
-_AGENT_LOGINS = Need(
+_SUPPORTS_SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
+_SUPPORTS_INGRESS = Need(
+    _KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles"
+)
+_HAS_MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
+_AGENTS_NEED_NO_SHARED_PASSWORD = Need(
     lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
     "every agent would need Marathon's only password",
 )
-_FREE_NETWORK = Need(_hosts_avoid_network_of_names, "a host has an address in names.network")
+_FREE_NETWORK = Need(_has_no_host_in_names_network, "a host has an address in names.network")
 _TASK_USER = Need(lambda cluster: bool(cluster.hardening.task_user), "that needs a hardening.task_user")
 _SHORT_TASK_USER = Need(
     lambda cluster: 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER,
@@ -125,12 +127,16 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("tasks.image_retention", "7days", (_need_capability(Capability.TASK_LIMITS),)),
         Default("tasks.process_limit", 4096, (_need_capability(Capability.TASK_LIMITS),)),
         Default("tasks.check_ports", True, (_need_capability(Capability.TASK_LIMITS),)),
-        Default("names.enabled", True, (_need_capability(Capability.NAMES), _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
+        Default(
+            "names.enabled",
+            True,
+            (_need_capability(Capability.NAMES), _HAS_MARATHON, _AGENTS_NEED_NO_SHARED_PASSWORD, _FREE_NETWORK),
+        ),
         Default("ingress.private_ports", True, role=Role.INGRESS),
         Default("ingress.strict_headers", True, role=Role.INGRESS),
         Default("ingress.strict_paths", True, role=Role.INGRESS),
         Default("ingress.cookie_per_app", True, role=Role.INGRESS),
-        Default("marathon.secrets", True, (_SECRETS,)),
+        Default("marathon.secrets", True, (_SUPPORTS_SECRETS,)),
         Default("marathon.flags.mesos_role", "marathon"),
         Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
@@ -147,7 +153,7 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
 }
 """What each edition adds to the one before it. For a new edition, also raise `LATEST_EDITION`."""
 FIRST, LATEST = FIRST_EDITION, LATEST_EDITION
-_OWN_SECTIONS = {"ingress": Ingress}
+_COMPONENT_SECTIONS = {"ingress": Ingress}
 """The sections that have defaults, but are not fields of the cluster. They are in the mapping `Cluster.own`."""
 
 
@@ -222,17 +228,24 @@ def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     A host that has no other role keeps the role ingress.
     """
     ingress = {Role.INGRESS}
-    if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
+    if (
+        Role.INGRESS not in cluster.optional_roles
+        or _SUPPORTS_INGRESS.is_met(cluster)
+        or not cluster.with_role(Role.INGRESS)
+    ):
         return cluster
 
     hosts = tuple(replace(host, roles=(host.roles - ingress) or host.roles) for host in cluster.hosts)
-    left_out = (*cluster.origins.left_out, LeftOut(key=key_of(Role.INGRESS), reason=_INGRESS.reason))
+    left_out = (
+        *cluster.origins.left_out,
+        LeftOut(key=describe_role_setting(Role.INGRESS), reason=_SUPPORTS_INGRESS.reason),
+    )
     return replace(cluster, hosts=hosts, origins=replace(cluster.origins, left_out=left_out))
 
 
 def _with_setting(cluster: AnyCluster, path: KeyPath, value: Any) -> AnyCluster:
     """Return the cluster with another value for the key at `path`."""
-    section = _OWN_SECTIONS.get(path[0])
+    section = _COMPONENT_SECTIONS.get(path[0])
     if section is None:
         changed: AnyCluster = _replace_at_path(cluster, path, value)
         return changed

@@ -12,7 +12,7 @@ from enum import StrEnum
 from typing import Any
 
 from mesosctl.inventory import host_settings
-from mesosctl.inventory.spec import INVENTORY, OWN
+from mesosctl.inventory.spec import COMPONENT_SECTIONS, INVENTORY
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Secret
 from mesosctl.model.ssh import SSH
@@ -71,7 +71,7 @@ def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, in
     """
     listing = _Listing(cluster, lines)
     # These sections are named after a role, such as `ingress`, and are not fields of the cluster.
-    component_settings = {role: cluster.settings(section.model) for role, section in OWN.items()}
+    component_settings = {role: cluster.settings(section.model) for role, section in COMPONENT_SECTIONS.items()}
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
         if name in component_settings:

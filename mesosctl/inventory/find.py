@@ -7,8 +7,8 @@ from pathlib import Path
 
 from mesosctl.errors import UsageError
 
-DEFAULT = "inventory.yaml"
-VARIABLE = "MESOSCTL_INVENTORY"
+DEFAULT_FILE_NAME = "inventory.yaml"
+INVENTORY_VARIABLE = "MESOSCTL_INVENTORY"
 MARATHON_VARIABLE = "MESOSCTL_MARATHON"
 
 
@@ -17,13 +17,13 @@ def find_inventory(named: str | None = None) -> Path:
 
     Raise UsageError if there is none.
     """
-    if chosen := named or os.environ.get(VARIABLE):
+    if chosen := named or os.environ.get(INVENTORY_VARIABLE):
         return Path(chosen)
-    if Path(DEFAULT).exists():
-        return Path(DEFAULT)
+    if Path(DEFAULT_FILE_NAME).exists():
+        return Path(DEFAULT_FILE_NAME)
     raise UsageError(
-        f"no inventory given, and there is no {DEFAULT} here",
-        fix=f"pass one (-i FILE or {VARIABLE}), take it from a backup with `mesosctl state import FILE`, "
+        f"no inventory given, and there is no {DEFAULT_FILE_NAME} here",
+        fix=f"pass one (-i FILE or {INVENTORY_VARIABLE}), take it from a backup with `mesosctl state import FILE`, "
         "or create one with: mesosctl init HOST…",
     )
 

@@ -36,7 +36,7 @@ Values = dict[str, Any]
 
 
 _ONLY_IN_HOSTS = ("address", "roles", "ssh", "host_keys", "zookeeper_id")
-_OVERRIDES = {name: key for name, key in HOST.keys.items() if name not in _ONLY_IN_HOSTS}
+_SHARED_KEYS = {name: key for name, key in HOST.keys.items() if name not in _ONLY_IN_HOSTS}
 """The keys that an entry of `host_settings` shares with an entry of `hosts`. They are declared on `Host`."""
 
 
@@ -63,7 +63,7 @@ _KEYS_WITHOUT_FIELD = (
     ),
 )
 """The keys of an entry that are not declared on `Host`. Each has a name, a type and a description for users."""
-ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_OVERRIDES.values()))
+ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_SHARED_KEYS.values()))
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
     Overrides(ENTRY),
@@ -189,7 +189,7 @@ def _flatten_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
 
     Each key of a mapping such as `flags` is a setting of its own, so that the mappings of several entries are merged.
     """
-    for key in (key for key in _OVERRIDES if key in values):
+    for key in (key for key in _SHARED_KEYS if key in values):
         if isinstance(values[key], Mapping):
             yield from (((key, name), value) for name, value in values[key].items())
         else:

@@ -20,7 +20,7 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inventory import editions
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec import INVENTORY, OWN
+from mesosctl.inventory.spec import COMPONENT_SECTIONS, INVENTORY
 from mesosctl.inventory.yaml_text import format_comment, format_flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
@@ -30,9 +30,9 @@ from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
 from mesosctl.shared.durable_folders import sync_folder
 
-_ENSEMBLE = 3
+_DEFAULT_MASTER_COUNT = 3
 """How many hosts run ZooKeeper, a master and Marathon by default, if there are at least that many."""
-_INGRESSES = 2
+_DEFAULT_INGRESS_COUNT = 2
 """How many hosts get the role ingress (the load balancer) by default. With two, a client can fall back to the other.
 
 The role goes to the first hosts, which are the masters. Masters suit it because their addresses, which DNS points at,
@@ -209,7 +209,7 @@ def _format_ssh_section(user: str, port: int, key_file: Path | None) -> Iterator
 
 def _format_ingress_section(domains: Sequence[str]) -> list[str]:
     """Return the lines of the `ingress` section with these domains, or a commented-out example if there are none."""
-    key = OWN[Role.INGRESS].keys["domains"]
+    key = COMPONENT_SECTIONS[Role.INGRESS].keys["domains"]
     assert isinstance(key.kind, ListOf)
     assert isinstance(key.kind.item, Text)
     names = tuple(dict.fromkeys(_parse_argument(key.kind.item, name.lower(), f"--domain {name}") for name in domains))
@@ -245,16 +245,16 @@ def _assign_roles(
     Unless agents were listed, all hosts become agents in two cases: if no host is left over to be an agent, and if the
     cluster has at most three hosts and no listed masters.
     """
-    default_master_count = _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1
+    default_master_count = _DEFAULT_MASTER_COUNT if len(hosts) >= _DEFAULT_MASTER_COUNT else 1
     masters = listed.get(Role.MASTER) or hosts[:default_master_count]
 
     gets_ingress = needs_ingress or Role.MASTER not in listed
     masters_first = list(dict.fromkeys((*masters, *hosts)))
-    default_ingresses = masters_first[:_INGRESSES] if gets_ingress else ()
+    default_ingresses = masters_first[:_DEFAULT_INGRESS_COUNT] if gets_ingress else ()
 
     assigned = {*masters, *(host for role_hosts in listed.values() for host in role_hosts)}
     agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in assigned)]
-    is_small_default_cluster = Role.MASTER not in listed and len(hosts) <= _ENSEMBLE
+    is_small_default_cluster = Role.MASTER not in listed and len(hosts) <= _DEFAULT_MASTER_COUNT
     if Role.AGENT not in listed and (not agents or is_small_default_cluster):
         agents = list(hosts)
 

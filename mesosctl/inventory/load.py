@@ -27,7 +27,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import as_it_looks, find_invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
-MAX_INVISIBLE = 10
+MAX_INVISIBLE_REPORTS = 10
 """How many lines with invisible characters are reported. A pasted inventory may have them in every line."""
 
 
@@ -127,7 +127,7 @@ def read_bytes(
     # Invisible characters cause puzzling errors. To see whether they are the cause, read the text again as it looks on
     # the screen, that is, without them.
     found_problems = list(reader.findings)
-    if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE]):
+    if source.text and (invisible := list(find_invisible_characters(source.lines))[:MAX_INVISIBLE_REPORTS]):
         invisible_reports = [
             (nodes.Mark(character.line, character.column), f"{character.description}; {character.fix}")
             for character in invisible

@@ -11,12 +11,16 @@ import re
 from mesosctl.errors import Severity
 from mesosctl.inventory.spec_lists import LISTS, suggest_entry
 from mesosctl.inventory.yaml_text import format_flow
-from mesosctl.settings.host_range import NUMBERS
+from mesosctl.settings.host_range import NUMBER_RANGE
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import UnplacedProblem
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")
-_LISTS = {str(role): key for role, key in LISTS.items()} | {"slave": "agents", "worker": "agents", "zk": "zookeepers"}
+_LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
+    "slave": "agents",
+    "worker": "agents",
+    "zk": "zookeepers",
+}
 """For each word that may occur in the name of an Ansible group, the key of mesosctl's list, such as `agents`."""
 
 
@@ -31,7 +35,7 @@ def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
         return UnplacedProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
 
     # Look for a range such as `web[1:3]` at the position of the error.
-    for word in re.finditer(rf"[\w.@-]+{NUMBERS}[\w.:-]*", lines.get(syntax_error.line, "")):
+    for word in re.finditer(rf"[\w.@-]+{NUMBER_RANGE}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
             message = "YAML needs quotes around a range inside `[…]`"
             place = Mark(syntax_error.line, word.start() + 1)
@@ -49,7 +53,7 @@ def _suggest_lists(lines: list[str]) -> str:
     for line in lines:
         if section := _SECTION.fullmatch(line):
             group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
-            key = next((key for word, key in _LISTS.items() if word in group), None)
+            key = next((key for word, key in _LIST_KEYS_BY_WORD.items() if word in group), None)
         elif key:
             # A host's line is its name, followed by `variable=value` pairs.
             variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}

@@ -13,7 +13,7 @@ from dataclasses import replace
 from mesosctl.errors import Severity
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, list_listening_ports
+from mesosctl.tasks.ports import ZOOKEEPER_PORT_SETTINGS, Port, is_port, list_listening_ports
 
 
 def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -21,7 +21,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
     Two services with the same port are reported once, with the hosts on which they clash.
     """
-    for name in ZOOKEEPER_SETTINGS:
+    for name in ZOOKEEPER_PORT_SETTINGS:
         value = cluster.zookeeper.settings.get(name)
         if value is not None and not is_port(value):
             path = ("zookeeper", "settings", name)

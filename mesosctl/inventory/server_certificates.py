@@ -26,7 +26,7 @@ class ChainFlaw(NamedTuple):
     expected: str
 
 
-_LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
+_EXPECTED_LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
 _BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
 """Matches a PEM block that begins in the middle of a line. OpenSSL does not read it, although `cryptography` does."""
 
@@ -49,20 +49,24 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
     except TypeError:
         return ChainFlaw("has a key with a passphrase", "the key as `openssl pkey -in KEY` prints it")
     except (ValueError, UnsupportedAlgorithm):
-        return ChainFlaw("has a key that cannot be read", _LAYOUT)
+        return ChainFlaw("has a key that cannot be read", _EXPECTED_LAYOUT)
 
     try:
         chain = x509.load_pem_x509_certificates(pem.encode())
         belongs_to_key = [certificate.public_key() == key.public_key() for certificate in chain]
         if not any(belongs_to_key):
-            return ChainFlaw(f"has the key of another certificate than {chain[0].subject.rfc4514_string()}", _LAYOUT)
+            return ChainFlaw(
+                f"has the key of another certificate than {chain[0].subject.rfc4514_string()}", _EXPECTED_LAYOUT
+            )
         if not belongs_to_key[0]:
-            return ChainFlaw(f"begins with {chain[0].subject.rfc4514_string()}, not with its own certificate", _LAYOUT)
+            return ChainFlaw(
+                f"begins with {chain[0].subject.rfc4514_string()}, not with its own certificate", _EXPECTED_LAYOUT
+            )
         for certificate in chain:
             if flaw := _check_key_size(certificate) or _check_signature(certificate):
                 return flaw
     except (ValueError, TypeError, UnsupportedAlgorithm):
-        return ChainFlaw("has a certificate that cannot be read", _LAYOUT)
+        return ChainFlaw("has a certificate that cannot be read", _EXPECTED_LAYOUT)
     return None
 
 
@@ -90,9 +94,9 @@ def _check_layout(pem: str) -> ChainFlaw | None:
         description = f"has -----BEGIN in the middle of line {line}, where HAProxy does not find it"
         return ChainFlaw(description, "a line break before each -----BEGIN")
     if "CERTIFICATE-----" not in pem:
-        return ChainFlaw("has no certificate", _LAYOUT)
+        return ChainFlaw("has no certificate", _EXPECTED_LAYOUT)
     if "PRIVATE KEY-----" not in pem:
-        return ChainFlaw("has no key", _LAYOUT)
+        return ChainFlaw("has no key", _EXPECTED_LAYOUT)
     return None
 
 

@@ -21,10 +21,10 @@ _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udf
 # These patterns find possible secrets in a line that may not be valid YAML: the value of a key such as `password`,
 # unless it only refers to a secret (`env:` or `file:`), and the password in a URL. They are compiled only if an
 # inventory has problems.
-_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
-_IN_BLOCK = _KEY + r"(?P<secret>[^\s#{\[&*].*)"
-_IN_FLOW = _KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
-_CREDENTIALS = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
+_SECRET_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
+_SECRET_IN_BLOCK_STYLE = _SECRET_KEY + r"(?P<secret>[^\s#{\[&*].*)"
+_SECRET_IN_FLOW_STYLE = _SECRET_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
+_URL_PASSWORD = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
 _MASK = "***"
 _MAX_REPORTED_CHARACTERS = 10
 
@@ -101,8 +101,8 @@ def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
 
     `caret` is an index into the line. It moves along with its character, or to the start of the mask that covers it.
     """
-    key_pattern = _IN_FLOW if "{" in line else _IN_BLOCK
-    for pattern in (key_pattern, _CREDENTIALS):
+    key_pattern = _SECRET_IN_FLOW_STYLE if "{" in line else _SECRET_IN_BLOCK_STYLE
+    for pattern in (key_pattern, _URL_PASSWORD):
         position = 0
         while match := re.compile(pattern).search(line, position):
             start, end = match.span("secret")

@@ -20,7 +20,7 @@ from mesosctl.settings.section import Section
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
-OWN = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
+COMPONENT_SECTIONS = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
 """The sections that optional services declare in `tasks/sections`, each named like the service's role.
 
 Their values are stored in `Cluster.own`.
@@ -29,13 +29,13 @@ Their values are stored in `Cluster.own`.
 _COMPONENT_KEYS = (
     Key(
         Role.MONITORING,
-        OWN[Role.MONITORING],
+        COMPONENT_SECTIONS[Role.MONITORING],
         "Prometheus on the hosts with the role monitoring, and what it reads on all hosts.",
         default=Monitoring(),
     ),
     Key(
         Role.INGRESS,
-        OWN[Role.INGRESS],
+        COMPONENT_SECTIONS[Role.INGRESS],
         "HAProxy on the hosts with the role ingress, which serves apps at their service ports and host names.",
         default=Ingress(),
     ),

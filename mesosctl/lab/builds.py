@@ -24,7 +24,7 @@ from mesosctl.lab.state import MACHINE_STATE, Progress
 BUILD_LOG = MACHINE_STATE / "build.log"
 LOCAL_CERTIFICATES = Path("/usr/local/share/ca-certificates")
 COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-BUILDERS_LINES = ("--->", "Removing intermediate container", "The command '")
+BUILDER_NOISE = ("--->", "Removing intermediate container", "The command '")
 """The prefixes of lines that Docker's builder prints after a failed step's own message.
 
 These lines do not explain the failure.
@@ -89,7 +89,7 @@ def run_step(
             for raw in process.stdout:
                 log.write(raw)
                 line = COLOUR.sub("", raw.decode(errors="replace")).strip()
-                if line and not line.startswith(BUILDERS_LINES):
+                if line and not line.startswith(BUILDER_NOISE):
                     last_line = line
                 if line.startswith(ERROR_LINES):
                     last_error = line

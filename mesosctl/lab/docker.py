@@ -93,13 +93,13 @@ def make_tar_archive(files: Mapping[str, bytes]) -> bytes:
     return packed.getvalue()
 
 
-DATA = MACHINE_STATE / "docker"
-RUN = Path("/run/mesosctl-lab")
-SOCKET = RUN / "docker.sock"
-PID_FILE = RUN / "docker.pid"
+DATA_DIR = MACHINE_STATE / "docker"
+RUN_DIR = Path("/run/mesosctl-lab")
+SOCKET = RUN_DIR / "docker.sock"
+PID_FILE = RUN_DIR / "docker.pid"
 OWN_ENGINE = DockerEngine(f"unix://{SOCKET}")
 
-INSTALL = "apt-get install docker.io mmdebstrap debian-archive-keyring"
+INSTALL_COMMAND = "apt-get install docker.io mmdebstrap debian-archive-keyring"
 PROCESS_SHARES = 1024
 """The CPU shares of a process that is outside all control groups."""
 START_TIMEOUT = 60.0
@@ -111,7 +111,7 @@ def require_root_and_docker() -> None:
     if os.geteuid() != 0:
         raise RefusedError("a lab needs root", fix="run it with sudo")
     if not shutil.which("docker"):
-        raise RefusedError("a lab needs a Docker engine, and docker is not installed", fix=INSTALL)
+        raise RefusedError("a lab needs a Docker engine, and docker is not installed", fix=INSTALL_COMMAND)
 
 
 def find_running_engine() -> DockerEngine | None:
@@ -142,7 +142,7 @@ def stop_own_engine() -> None:
 
 def _has_labs() -> bool:
     """Return whether our own engine has containers in its data directory. This also works while it is stopped."""
-    containers = DATA / "containers"
+    containers = DATA_DIR / "containers"
     return containers.is_dir() and any(containers.iterdir())
 
 
@@ -153,23 +153,23 @@ def _start_own_engine(progress: Progress) -> DockerEngine:
     """
     dockerd = shutil.which("dockerd")
     if not dockerd:
-        raise RefusedError("a lab needs a Docker engine, and dockerd is not installed", fix=INSTALL)
+        raise RefusedError("a lab needs a Docker engine, and dockerd is not installed", fix=INSTALL_COMMAND)
     if not Path("/sys/fs/cgroup").is_dir() or not any(Path("/sys/fs/cgroup").iterdir()):
         raise RefusedError("a Docker engine needs control groups, and none are mounted at /sys/fs/cgroup")
 
     progress("starting a Docker engine for the lab")
-    for folder in (DATA, RUN):
+    for folder in (DATA_DIR, RUN_DIR):
         folder.mkdir(parents=True, exist_ok=True)
     if not _has_labs():
         # dockerd 20.10 panics at its start if it was killed while it created or removed a network. Without labs, its
         # stored networks are not needed.
-        shutil.rmtree(DATA / "network", ignore_errors=True)
+        shutil.rmtree(DATA_DIR / "network", ignore_errors=True)
 
     log = MACHINE_STATE / "dockerd.log"
     command = [
         dockerd,
-        f"--data-root={DATA}",
-        f"--exec-root={RUN}/exec",
+        f"--data-root={DATA_DIR}",
+        f"--exec-root={RUN_DIR}/exec",
         f"--host={OWN_ENGINE.socket}",
         f"--pidfile={PID_FILE}",
         "--bridge=none",

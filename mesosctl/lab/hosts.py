@@ -24,7 +24,7 @@ from mesosctl.support.atomic_files import write_atomically
 
 START_TIMEOUT = 300.0
 """How many seconds a host may take until it answers over SSH. It usually takes 5."""
-CUTS = "/etc/mesosctl-lab/cuts"
+CUTS_FILE = "/etc/mesosctl-lab/cuts"
 """The file on each host that lists the addresses whose traffic the host drops.
 
 The host's `lab-cuts` script applies it, also at boot.
@@ -160,7 +160,7 @@ class Lab:
         def apply(host: LabHost) -> None:
             addresses = [self.host(other).address for other in cuts.get(host.name, ())]
             content = "".join(f"{address}\n" for address in addresses)
-            self.docker.run("cp", "-", f"{host.container}:/", stdin=make_tar_archive({CUTS: content.encode()}))
+            self.docker.run("cp", "-", f"{host.container}:/", stdin=make_tar_archive({CUTS_FILE: content.encode()}))
             self._run_docker_if_running("exec", host, "lab-cuts")
 
         run_on_hosts(hosts, apply)

@@ -31,7 +31,7 @@ from mesosctl.lab.builds import (
     remove_outdated,
     run_step,
 )
-from mesosctl.lab.docker import INSTALL, DockerEngine
+from mesosctl.lab.docker import INSTALL_COMMAND, DockerEngine
 from mesosctl.lab.state import MACHINE_STATE, Progress
 
 REPOSITORY = "mesosctl-lab"
@@ -162,7 +162,7 @@ def _build_plain(docker: DockerEngine, tag: str, source: PackageSource, progress
     """Build the plain image: create a Debian root file system, set it up as a lab host, and import it into Docker."""
     mmdebstrap = shutil.which("mmdebstrap")
     if not mmdebstrap:
-        raise RefusedError("building the lab's image needs mmdebstrap", fix=INSTALL)
+        raise RefusedError("building the lab's image needs mmdebstrap", fix=INSTALL_COMMAND)
 
     progress(f"building the plain image of {source.release} (once; takes a minute or two)")
     for leftover in MACHINE_STATE.glob("build-*"):

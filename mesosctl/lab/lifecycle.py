@@ -37,7 +37,7 @@ from mesosctl.lab.state import Progress, hold_machine_lock, lab_state
 from mesosctl.lab.user_image import UserImage, ensure_host_image
 
 LABEL = "mesosctl.lab"
-NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,19}")
+VALID_NAME = re.compile(r"[a-z0-9][a-z0-9-]{0,19}")
 MAX_HOSTS = 100
 FIRST_ADDRESS = 11
 """The last byte of the first host's address. Lower addresses are reserved for the Docker engine and for tests."""
@@ -87,7 +87,7 @@ def up(
     or has stopped hosts. Raises LabError if a host does not come up. May also raise UsageError, BuildError or
     DockerError.
     """
-    if not NAME.fullmatch(name):
+    if not VALID_NAME.fullmatch(name):
         raise UsageError(
             f"{name!r} is not a valid name for a lab", fix="use lower-case letters, digits and -, at most 20"
         )

@@ -27,7 +27,7 @@ from mesosctl.lab.image import SERVER_PACKAGES
 from mesosctl.lab.state import Progress
 
 REPOSITORY = "mesosctl-lab-from"
-REFERENCE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@-]*")
+VALID_IMAGE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@-]*")
 PULL_TIMEOUT = 1800.0
 PROXY_VARIABLES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 """The proxy variables that Docker passes to a build without storing them in the image."""
@@ -40,7 +40,7 @@ class UserImage:
     name: str
 
     def __post_init__(self) -> None:
-        if not REFERENCE.fullmatch(self.name):
+        if not VALID_IMAGE_NAME.fullmatch(self.name):
             raise UsageError(f"{self.name!r} is not the name of a Docker image", fix="specify one such as ubuntu:24.04")
 
     def __str__(self) -> str:

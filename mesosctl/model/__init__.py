@@ -18,7 +18,7 @@ from mesosctl.model.cluster import MOVING, AnyCluster, Cluster, DeclaredCluster
 from mesosctl.model.disks import Disk, DiskType
 from mesosctl.model.docker import DockerSettings, RegistryLogin
 from mesosctl.model.hardening import Hardening
-from mesosctl.model.host import GIVEN_ROLES, Host, Role
+from mesosctl.model.host import LISTED_ROLES, Host, Role
 from mesosctl.model.marathon import MarathonSettings
 from mesosctl.model.mesos import Authentication, Mesos, MesosAgent, MesosMaster, SharedLogin, Tls
 from mesosctl.model.names import Names
@@ -31,7 +31,7 @@ from mesosctl.settings.fields import NOTHING
 from mesosctl.settings.values import ProxyUrl, Secret
 
 __all__ = [
-    "GIVEN_ROLES",
+    "LISTED_ROLES",
     "MOVING",
     "NODE_KEY",
     "NOTHING",

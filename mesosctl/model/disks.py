@@ -17,7 +17,7 @@ from mesosctl.settings.kinds import Choice, ListOf, Text, Wrong
 from mesosctl.settings.section import Section
 from mesosctl.support.frozen import frozen
 
-_MEGABYTES = {"": 1, "M": 1, "G": 1024, "T": 1024 * 1024}
+_MEGABYTES_PER_UNIT = {"": 1, "M": 1, "G": 1024, "T": 1024 * 1024}
 
 
 class DiskType(StrEnum):
@@ -38,7 +38,7 @@ class DiskSize(Text):
         otherwise.
         """
         match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,3})?) ?(?:([MGT])(?:I?B)?)?", text.upper())
-        megabytes = int(float(match[1]) * _MEGABYTES[match[2] or ""]) if match else 0
+        megabytes = int(float(match[1]) * _MEGABYTES_PER_UNIT[match[2] or ""]) if match else 0
         if not megabytes:
             raise Wrong
         return megabytes

@@ -264,14 +264,14 @@ class Capability(Enum):
     """Mesos' own image provisioner, and CNI networks."""
 
 
-_OF_LIBMESOS = frozenset({Capability.MODULES, Capability.IMAGES_AND_CNI})
-_OF_BUNDLED_MARATHON = frozenset({Capability.JOBS, Capability.SECRETS, Capability.INGRESS})
+_ONLY_IN_APACHE_AND_CLUSTERD = frozenset({Capability.MODULES, Capability.IMAGES_AND_CNI})
+_PROVIDED_BY_BUNDLED_MARATHON = frozenset({Capability.JOBS, Capability.SECRETS, Capability.INGRESS})
 
 CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
-    MesosKind.BUNDLED: frozenset(Capability) - _OF_LIBMESOS - _OF_BUNDLED_MARATHON,
-    MesosKind.CLUSTERD: _OF_LIBMESOS | {Capability.DOCKER_ON_CGROUP_V2},
-    MesosKind.APACHE: _OF_LIBMESOS,
-    MarathonKind.BUNDLED: _OF_BUNDLED_MARATHON,
+    MesosKind.BUNDLED: frozenset(Capability) - _ONLY_IN_APACHE_AND_CLUSTERD - _PROVIDED_BY_BUNDLED_MARATHON,
+    MesosKind.CLUSTERD: _ONLY_IN_APACHE_AND_CLUSTERD | {Capability.DOCKER_ON_CGROUP_V2},
+    MesosKind.APACHE: _ONLY_IN_APACHE_AND_CLUSTERD,
+    MarathonKind.BUNDLED: _PROVIDED_BY_BUNDLED_MARATHON,
     MarathonKind.APACHE: frozenset(),
 }
 """The capabilities of each implementation. A cluster has those of its Mesos together with those of its Marathon.

@@ -38,12 +38,12 @@ class Role(StrEnum):
     """This role is never listed for a host. Every agent has it if the inventory enables DNS names."""
 
 
-GIVEN_ROLES = tuple(role for role in Role if role is not Role.NAMES)
+LISTED_ROLES = tuple(role for role in Role if role is not Role.NAMES)
 """The roles for which an inventory can list a host, and which `Host.roles` can therefore have."""
 
 
 ROLE = Choice(
-    {str(role): role for role in GIVEN_ROLES},
+    {str(role): role for role in LISTED_ROLES},
     {"slave": "agent", "slaves": "agent", "agents": "agent", "masters": "master", "zookeepers": "zookeeper"},
 )
 """Parses a role. The second mapping has the synonyms that are accepted too."""

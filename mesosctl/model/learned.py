@@ -54,7 +54,7 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     # Replace the notes about roles that single hosts lack, and keep those about the whole cluster.
     cluster_wide = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (
-        LeftOut(key=key_of(role), reason=reason, hosts=tuple(names))
+        LeftOut(key=describe_role_setting(role), reason=reason, hosts=tuple(names))
         for (role, reason), names in host_names_by_role_and_reason.items()
     )
     origins = replace(cluster.origins, learned=learned, left_out=(*cluster_wide, *on_hosts))
@@ -84,13 +84,13 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
 def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     """Yield the roles that a host would lose if its system could not run them. A host never loses its only role."""
     # DNS names are optional only if they were enabled by a default (`origins.edition`), and not by the inventory.
-    if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
+    if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
     yield from (role for role in cluster.optional_roles if role in declared and len(declared) > 1)
 
 
-def key_of(role: Role) -> str:
+def describe_role_setting(role: Role) -> str:
     """Return the words for the setting that gives hosts this role, as used in a note that the role was left out."""
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 

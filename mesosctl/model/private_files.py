@@ -17,7 +17,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.shared.durable_folders import make_folder
 from mesosctl.support.atomic_files import write_atomically
 
-PRIVATE = 0o600
+PRIVATE_MODE = 0o600
 
 
 @contextmanager
@@ -56,4 +56,4 @@ def keep_copy(path: Path, suffix: str) -> None:
 
 def write_private(path: Path, content: str | bytes) -> None:
     """Atomically replace the content of a file that only its owner may read. Raise OSError if that fails."""
-    write_atomically(path, content, mode=PRIVATE)
+    write_atomically(path, content, mode=PRIVATE_MODE)

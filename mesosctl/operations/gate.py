@@ -46,7 +46,7 @@ class GateVerdict:
     """The cluster, the hosts and the facts that the checks have examined."""
     problems: Sequence[Problem]
 
-    def follows_from(self, inputs: Sequence[object]) -> bool:
+    def was_computed_from(self, inputs: Sequence[object]) -> bool:
         """Return whether these are the very objects that the verdict was computed from."""
         return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
 
@@ -86,7 +86,7 @@ def check_run(
     changes_members = hooks.changes_members(run, steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
-    if earlier and earlier.follows_from(inputs):
+    if earlier and earlier.was_computed_from(inputs):
         verdict = earlier
     else:
         survey = SurveyedRun(

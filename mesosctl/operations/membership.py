@@ -124,7 +124,7 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     Hosts whose facts the operation has not gathered are contacted only if they may be the same machine as another.
     """
     cluster, facts = context.cluster, dict(context.facts)
-    facts |= _gather_facts(context, _list_possible_doubles(context))
+    facts |= _gather_facts(context, _list_possible_duplicates(context))
     if duplicates := list(machines.find_duplicate_machines(cluster, facts)):
         return duplicates
 
@@ -144,7 +144,7 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     ]
 
 
-def _list_possible_doubles(context: ClusterReader) -> list[Host]:
+def _list_possible_duplicates(context: ClusterReader) -> list[Host]:
     """Return the hosts that have not been contacted yet, and may be the same machine as another host.
 
     A host is suspect if its entry is among the addresses that a new host has stored as its own. If any member is

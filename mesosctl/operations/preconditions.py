@@ -21,7 +21,9 @@ from mesosctl.tasks import STAGES
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.status import majority
 
-LOST = "If a host is permanently lost: mesosctl replace HOST NEW=ADDRESS --force, or mesosctl remove HOST --force"
+LOST_HOST_ADVICE = (
+    "If a host is permanently lost: mesosctl replace HOST NEW=ADDRESS --force, or mesosctl remove HOST --force"
+)
 
 
 def require_all_hosts_selected(why: str) -> Precondition:
@@ -44,7 +46,7 @@ def require_reachable(*roles: Role) -> Precondition:
             raise MesosctlError(
                 f"{host_list(unreachable, 60)} cannot be reached; nothing was changed\n"
                 f"  {unreachable[0]}: {failure.cause}: {failure.message}",
-                fix="\n  ".join(filter(None, (failure.fix, LOST))),
+                fix="\n  ".join(filter(None, (failure.fix, LOST_HOST_ADVICE))),
             )
 
     return check
@@ -66,7 +68,7 @@ def require_spare_voter(context: ClusterReader) -> None:
         lacks_spare = len(voters) >= 3 and len(voters) - len(unreachable) <= majority(len(voters))
         if is_running and lacks_spare:
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
-            fix = f"bring it back first. {LOST}"
+            fix = f"bring it back first. {LOST_HOST_ADVICE}"
             refusals.append(Problem(id="no-spare-voter", hosts=tuple(unreachable), text=what, fix=fix))
     refuse(refusals)
 

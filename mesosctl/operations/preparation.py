@@ -20,7 +20,7 @@ from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
-_CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
+_CONFIGURING_COMPONENTS = frozenset({"zookeeper", "mesos", "marathon"})
 """The components that write certificates, passwords and ZooKeeper's address into their configuration."""
 
 
@@ -37,7 +37,7 @@ def prepare_cluster_for_run(
     already has are installed.
     """
     cluster, facts = survey.cluster, survey.all_facts
-    configures = not _CONFIGURED.isdisjoint(components)
+    configures = not _CONFIGURING_COMPONENTS.isdisjoint(components)
 
     if store and "zookeeper_package" in components:
         # Imported only when needed, because it loads all the code for downloads.

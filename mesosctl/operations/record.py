@@ -30,8 +30,8 @@ from mesosctl.tasks import Stage, identity, resources_of
 from mesosctl.tasks.record import cache, revision
 
 STAGE = Stage("record", "The cluster's record on its servers", components=())
-_IDENTITY = replace(STAGE, components=("identity",))
-STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
+_IDENTITY_STAGE = replace(STAGE, components=("identity",))
+STEP = Step(_IDENTITY_STAGE, partial(resources_of, _IDENTITY_STAGE))
 """The step of a run that only brings the record up to date."""
 
 

@@ -11,7 +11,7 @@ from dataclasses import KW_ONLY, replace
 
 from mesosctl.errors import Severity
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import SHOWN, host_list
+from mesosctl.support.text import MAX_LISTED_NAMES, host_list
 
 __all__ = ["Problem", "Severity", "merge_problems"]
 
@@ -44,7 +44,7 @@ class Problem:
     @property
     def where(self) -> str:
         """The hosts for a message. A long list is abbreviated."""
-        return ", ".join(self.hosts) if len(self.hosts) <= SHOWN else host_list(self.hosts, width=60)
+        return ", ".join(self.hosts) if len(self.hosts) <= MAX_LISTED_NAMES else host_list(self.hosts, width=60)
 
     def __str__(self) -> str:
         return ": ".join(filter(None, (self.where, self.title, self.text)))

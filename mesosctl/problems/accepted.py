@@ -48,7 +48,7 @@ class Accepted:
 
         A problem that `--accept` has matched is also added to `problems`.
         """
-        if any(_matches(id, problem) for id in self.ids) and not self._has_spread(problem):
+        if any(_matches(id, problem) for id in self.ids) and not self._exceeds_announced(problem):
             if problem not in self.problems:
                 self.problems.append(problem)
             return True
@@ -72,7 +72,7 @@ class Accepted:
             elif not is_known(id):
                 yield f"--accept {id} has no effect: there is no such id"
 
-    def _has_spread(self, problem: Problem) -> bool:
+    def _exceeds_announced(self, problem: Problem) -> bool:
         """Return whether a problem concerns more hosts or apps than the plan showed for its id."""
         announced = [earlier for earlier in self.announced if earlier.id == problem.id]
         announced_names = {name for earlier in announced for name in (*earlier.hosts, *earlier.apps)}

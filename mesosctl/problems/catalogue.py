@@ -31,13 +31,13 @@ _BY_SUBJECT = [declaration for subject in _SUBJECTS for declaration in subject.I
 DECLARATIONS: tuple[Declaration, ...] = tuple(row for kind in IdKind for row in _BY_SUBJECT if row.kind is kind)
 """All declarations, in the order of the manual: by kind, and then by subject."""
 # A declaration with aliases has only one id.
-_CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
+_ID_BY_ALIAS = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
 
 
 def resolve_alias(id: str) -> str:
     """Return the id that an alias stands for, and any other id unchanged."""
-    return _CANONICAL.get(id, id)
+    return _ID_BY_ALIAS.get(id, id)
 
 
 def is_known(id: str) -> bool:

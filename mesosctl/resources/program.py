@@ -44,7 +44,7 @@ from mesosctl.resources.types import (
 )
 from mesosctl.support.frozen import frozen
 
-PARTS = (
+PRELUDE_FILES = (
     "prelude",
     "files",
     "blocks",
@@ -62,7 +62,7 @@ PARTS = (
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
 """A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
-_FUNCTIONS = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
+_FUNCTION_SERIES = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
 """A series of consecutive function definitions."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """A word that can be a command, unlike a variable or a part of a path."""
@@ -220,7 +220,7 @@ def without_indentation(script: str) -> str:
 def _load_prelude() -> tuple[str, dict[str, str]]:
     """Return the prelude's top-level statements, and the definitions of its functions by name."""
     folder = importlib.resources.files(__package__)
-    text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS))
+    text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PRELUDE_FILES))
     return _FUNCTION.sub("", text), {match[1]: without_indentation(match[0]) for match in _FUNCTION.finditer(text)}
 
 
@@ -284,7 +284,7 @@ def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
 @functools.lru_cache(maxsize=256)
 def _split_at_functions(script: str) -> Sequence[str]:
     """Split a script into pieces. Those at odd indices are series of function definitions."""
-    return _FUNCTIONS.split(script)
+    return _FUNCTION_SERIES.split(script)
 
 
 def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:

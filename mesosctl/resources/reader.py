@@ -51,7 +51,7 @@ from mesosctl.resources.program import format_block
 from mesosctl.resources.types import Block, File, Link, Resource, Service
 from mesosctl.settings.mask import hide_keys
 
-SECRET = "content differs; it is secret and not shown"
+SECRET_DIFF_TEXT = "content differs; it is secret and not shown"
 """The text that is shown instead of the diff of a secret file."""
 
 Started = Callable[[int, str], None]
@@ -123,7 +123,7 @@ class ResultReader:
     def notes(self) -> list[str]:
         return [note for _, note in self.indexed_notes]
 
-    def line(self, line: str) -> None:
+    def read_line(self, line: str) -> None:
         """Process one line of the program's output, according to the tables at the top of this module."""
         if not line.startswith(self._prefix):
             return
@@ -210,7 +210,7 @@ class ResultReader:
         if Action.PERMISSIONS in actions:
             return ""  # the content stays
         if resource.secret:
-            return SECRET
+            return SECRET_DIFF_TEXT
 
         # When a resource is undone, there is a diff only if known content is removed. Otherwise an original may be
         # restored, and only the host knows its content.
@@ -231,7 +231,7 @@ def _make_unified_diff(path: str, before: str, after: str) -> str:
     # be recognized as one.
     shown_before, shown_after = hide_keys(before), hide_keys(after)
     if before != after and shown_before == shown_after:
-        return SECRET
+        return SECRET_DIFF_TEXT
 
     if before != after and before.splitlines() == after.splitlines():
         has_crlf = "\r\n" in before and "\r\n" not in after

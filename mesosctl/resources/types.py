@@ -372,6 +372,6 @@ class Obstacle(AroundRestart):
     """
 
 
-def is_shared(resource: Resource) -> bool:
+def concerns_foreign_service(resource: Resource) -> bool:
     """Whether the resource is a service that belongs to other software, or accompanies the restart of one."""
     return isinstance(resource, AroundRestart) or (isinstance(resource, Service) and resource.only_if_installed)

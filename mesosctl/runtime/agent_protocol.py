@@ -262,7 +262,7 @@ class Versions(msgspec.Struct, frozen=True):
     oldest_protocol: int = field(name="oldest_protocol", default=1)
 
 
-_versions = msgspec.json.Decoder(Versions)
+_versions_decoder = msgspec.json.Decoder(Versions)
 
 
 def check_agent_protocol_version(first_message: bytes) -> None:
@@ -270,7 +270,7 @@ def check_agent_protocol_version(first_message: bytes) -> None:
 
     Raises IncompatibleError if it does not, and msgspec.MsgspecError if the message is malformed.
     """
-    oldest = _versions.decode(first_message).oldest_protocol
+    oldest = _versions_decoder.decode(first_message).oldest_protocol
     if oldest > 1:
         raise IncompatibleError(
             f"The agent needs version {oldest} or later of the agent protocol, but this master has version 1: "

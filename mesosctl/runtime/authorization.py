@@ -40,7 +40,7 @@ _CONTAINER_ACTIONS = (
     "wait_nested_containers",
     "wait_standalone_containers",
 )
-OBJECTS: Mapping[str, str] = {
+OBJECT_KEYS: Mapping[str, str] = {
     **dict.fromkeys(_CONTAINER_ACTIONS, "users"),
     "access_mesos_logs": "logs",
     "access_sandboxes": "users",
@@ -225,17 +225,18 @@ def parse_acls(text: str) -> Acls:
 
 def _parse_rules(action: str, raw_rules: Any) -> tuple[tuple[_Entity, _Entity], ...]:
     """Parse the JSON list of an action's rules into pairs of principals and objects. Raises ValueError."""
-    if action not in OBJECTS:
-        raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECTS))}")
+    if action not in OBJECT_KEYS:
+        raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECT_KEYS))}")
 
-    required_keys = {"principals", OBJECTS[action]}
+    required_keys = {"principals", OBJECT_KEYS[action]}
     if not isinstance(raw_rules, list) or not all(
         isinstance(rule, dict) and set(rule) == required_keys for rule in raw_rules
     ):
-        raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECTS[action]}'")
+        raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECT_KEYS[action]}'")
 
     return tuple(
-        (_parse_entity(action, rule["principals"]), _parse_entity(action, rule[OBJECTS[action]])) for rule in raw_rules
+        (_parse_entity(action, rule["principals"]), _parse_entity(action, rule[OBJECT_KEYS[action]]))
+        for rule in raw_rules
     )
 
 

@@ -29,7 +29,7 @@ _CONTROL_CHARACTERS = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u206
 """Control characters other than the tab, Unicode's line breaks, and the marks that change the direction of text."""
 _LOG_BYTES, _OLDER_LOGS = 20 * 2**20, 9
 """The size at which the log is rotated, and the number of old files to keep. ZooKeeper's log has the same limits."""
-_LEVELS = {
+_LOG_LEVELS = {
     **dict.fromkeys(("WARNING", "warn"), logging.WARNING),
     **dict.fromkeys(("ERROR", "error", "fatal", "off"), logging.ERROR),
 }
@@ -125,7 +125,7 @@ def _configure_logging(program: str, flags: Flags) -> None:
 
     for handler in handlers:
         handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname).1s %(name)s: %(message)s"))
-    logging.basicConfig(level=_LEVELS.get(flags.logging_level, logging.INFO), handlers=handlers, force=True)
+    logging.basicConfig(level=_LOG_LEVELS.get(flags.logging_level, logging.INFO), handlers=handlers, force=True)
 
 
 class ServerLog(RotatingFileHandler):

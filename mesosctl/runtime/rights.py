@@ -26,16 +26,22 @@ def _split_names(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-_METRICS = _split_names(
+_METRICS_ROUTES = _split_names(
     "/metrics/snapshot /metrics/prometheus /monitor/statistics /system/stats.json /slaves /set-aside"
 )
-VIEWS = _METRICS | _split_names(
+READ_ONLY_ROUTES = _METRICS_ROUTES | _split_names(
     "/state /state-summary /frameworks /tasks /roles /containers /volumes /flags /maintenance/status "
     "/files/browse /files/read /files/download /page/agents/unreachable /page/agents/{id}/{path} "
     "/monitor/usage /page/agents/usage"
 )
 """Routes that only read, whatever the method."""
-_READ_ROUTES = VIEWS | {"/quota", "/weights", "/maintenance/schedule", "POST /api/v1", "POST /page/agents/{id}/api/v1"}
+_ROUTES_FOR_READERS = READ_ONLY_ROUTES | {
+    "/quota",
+    "/weights",
+    "/maintenance/schedule",
+    "POST /api/v1",
+    "POST /page/agents/{id}/api/v1",
+}
 """All routes that a login needs in order to read, including those that can also make changes."""
 READING_CALLS = _split_names(
     "GET_HEALTH GET_VERSION GET_METRICS GET_FLAGS GET_LOGGING_LEVEL GET_STATE GET_MASTER GET_AGENT GET_AGENTS "
@@ -55,9 +61,9 @@ A login that may use it may also connect as a scheduler with libmesos' driver, w
 """
 
 RIGHTS: Mapping[LoginKind, Rights] = {
-    "deploy": Rights(_READ_ROUTES, READING_CALLS | _SESSION_CALLS),
-    "read": Rights(_READ_ROUTES, READING_CALLS),
-    "metrics": Rights(_METRICS),
+    "deploy": Rights(_ROUTES_FOR_READERS, READING_CALLS | _SESSION_CALLS),
+    "read": Rights(_ROUTES_FOR_READERS, READING_CALLS),
+    "metrics": Rights(_METRICS_ROUTES),
     "ingress": Rights(frozenset()),
     "names": Rights(frozenset()),
     "framework": Rights(frozenset({SCHEDULER_ROUTE})),

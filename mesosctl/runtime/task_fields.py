@@ -116,13 +116,15 @@ _Source = Volume.Source
 _Disk = Resource.DiskInfo
 
 # The notes and rules that several fields share. "The state" is what the endpoint `/state` returns.
-_SHOWN = "shown in the state, for service discovery and other clients"
-_OFFERED = "must match the offer"
-_CHECK_COMMAND = "runs as the task does; as in Apache Mesos, its own `user` and `uris` are not needed"
+_SHOWN_IN_STATE_NOTE = "shown in the state, for service discovery and other clients"
+_MATCHES_OFFER_NOTE = "must match the offer"
+_CHECK_COMMAND_NOTE = "runs as the task does; as in Apache Mesos, its own `user` and `uris` are not needed"
 """The command of a check runs as the task's user and in its sandbox, so the command's `user` and `uris` are ignored."""
-_CNI_ONLY = _mark_harmless("only CNI plugins read it")
-_CAPABILITIES = _refuse_always("capabilities are not set; use type DOCKER with the parameters `cap-add` and `cap-drop`")
-_ONLY_DOCKER_IMAGES = "only Docker images are run"
+_CNI_ONLY_RULE = _mark_harmless("only CNI plugins read it")
+_CAPABILITIES_RULE = _refuse_always(
+    "capabilities are not set; use type DOCKER with the parameters `cap-add` and `cap-drop`"
+)
+_ONLY_DOCKER_IMAGES_NOTE = "only Docker images are run"
 
 # The rule for each field, by message type and field name. Each text is a note, which the reference page prints beside
 # the name of its field. So "it" in a note means that field, and a value such as "false" is a value of that field. "Type
@@ -133,14 +135,14 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
         *("labels", "max_completion_time"),
         executor="a framework's own executor gets the task as it is, and decides what the other fields mean",
         data="passed to the executor",
-        discovery=_SHOWN,
+        discovery=_SHOWN_IN_STATE_NOTE,
         limits="enforced in Docker, and on the host by `tasks.enforce_cpus` and `tasks.enforce_mem`",
     ),
     ExecutorInfo: _mark_implemented(
         *("executor_id", "type", "framework_id", "command", "container", "resources", "name", "source", "labels"),
         "shutdown_grace_period",
         data="passed to the executor",
-        discovery=_SHOWN,
+        discovery=_SHOWN_IN_STATE_NOTE,
     ),
     CommandInfo: _mark_implemented(
         *("uris", "environment", "shell", "value", "arguments"),
@@ -183,8 +185,8 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     },
     Image: {
         **_mark_implemented("docker", "cached"),
-        "type": _refuse_if(lambda image, place: image.type is not Image.Type.DOCKER, _ONLY_DOCKER_IMAGES),
-        "appc": _refuse_always(_ONLY_DOCKER_IMAGES),
+        "type": _refuse_if(lambda image, place: image.type is not Image.Type.DOCKER, _ONLY_DOCKER_IMAGES_NOTE),
+        "appc": _refuse_always(_ONLY_DOCKER_IMAGES_NOTE),
     },
     Image.Docker: _mark_implemented(
         "name", "credential", config="a Docker configuration with the login for the registry"
@@ -203,8 +205,8 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
             ),
             "a task without an image listens on the ports of its host",
         ),
-        "groups": _CNI_ONLY,
-        "labels": _CNI_ONLY,
+        "groups": _CNI_ONLY_RULE,
+        "labels": _CNI_ONLY_RULE,
     },
     NetworkInfo.IPAddress: {
         "protocol": _mark_harmless("a container gets an address of each protocol that its network has"),
@@ -214,9 +216,9 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     LinuxInfo: {
         # With `share_cgroups: false`, a container in a pod has its own limits, instead of sharing those of the pod.
         **_mark_implemented("seccomp", share_cgroups="false gives a container of a pod limits of its own"),
-        "capability_info": _CAPABILITIES,
-        "bounding_capabilities": _CAPABILITIES,
-        "effective_capabilities": _CAPABILITIES,
+        "capability_info": _CAPABILITIES_RULE,
+        "bounding_capabilities": _CAPABILITIES_RULE,
+        "effective_capabilities": _CAPABILITIES_RULE,
         "share_pid_namespace": _refuse_if(
             lambda linux, place: linux.share_pid_namespace and place is Place.DOCKER,
             "a task with an image has process ids of its own; use type DOCKER with the parameter `pid`",
@@ -279,7 +281,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     HealthCheck: _mark_implemented(
         *("type", "http", "tcp", "delay_seconds", "interval_seconds", "timeout_seconds", "consecutive_failures"),
         "grace_period_seconds",
-        command=_CHECK_COMMAND,
+        command=_CHECK_COMMAND_NOTE,
     ),
     HealthCheck.HTTPCheckInfo: {
         **_mark_implemented("port", "protocol", "scheme", "path"),
@@ -289,7 +291,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
     CheckInfo: _mark_implemented(
         "type", "command", "http", "tcp", "delay_seconds", "interval_seconds", "timeout_seconds"
     ),
-    CheckInfo.Command: _mark_implemented(command=_CHECK_COMMAND),
+    CheckInfo.Command: _mark_implemented(command=_CHECK_COMMAND_NOTE),
     CheckInfo.Http: _mark_implemented("port", "path"),
     CheckInfo.Tcp: _mark_implemented("port"),
     containers.KillPolicy: _mark_implemented("grace_period"),
@@ -298,13 +300,13 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
             *("type", "scalar", "ranges", "set", "role", "allocation_info", "reservation", "reservations", "disk"),
             "shared",
             name="`gpus` and custom resources are counted, not isolated",
-            revocable=_OFFERED,
+            revocable=_MATCHES_OFFER_NOTE,
         ),
         "provider_id": _refuse_always("there are no resource providers"),
     },
     Resource.AllocationInfo: _mark_implemented("role"),
     Resource.ReservationInfo: _mark_implemented("type", "role", "principal", "labels"),
-    _Disk: _mark_implemented("persistence", "volume", source=_OFFERED),
+    _Disk: _mark_implemented("persistence", "volume", source=_MATCHES_OFFER_NOTE),
     _Disk.Persistence: _mark_implemented("id", "principal"),
     _Disk.Source: _mark_implemented("type", "path", "mount", "vendor", "id", "metadata", "profile"),
     _Disk.Source.Path: _mark_implemented("root"),

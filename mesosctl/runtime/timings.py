@@ -16,11 +16,11 @@ class Timings:
         self.count = 0
         """The number of durations that were added since the program started, including those that are no longer kept.
         """
-        self._newest: deque[float] = deque(maxlen=MAX_SAMPLES)
+        self._recent_milliseconds: deque[float] = deque(maxlen=MAX_SAMPLES)
 
     def add(self, seconds: float) -> None:
         self.count += 1
-        self._newest.append(1000 * max(0.0, seconds))
+        self._recent_milliseconds.append(1000 * max(0.0, seconds))
 
     def metrics(self, name: str) -> Iterator[tuple[str, float]]:
         """Yield the name and value of each metric, or nothing if no duration has been added.
@@ -28,11 +28,11 @@ class Timings:
         `name` itself is the latest duration. `name/count`, `name/min`, `name/max` and percentiles such as `name/p99`
         describe all that are kept. Durations are in milliseconds.
         """
-        if not self._newest:
+        if not self._recent_milliseconds:
             return
 
-        ordered = sorted(self._newest)
-        yield name, self._newest[-1]
+        ordered = sorted(self._recent_milliseconds)
+        yield name, self._recent_milliseconds[-1]
         yield f"{name}/count", float(len(ordered))
         yield f"{name}/min", ordered[0]
         yield f"{name}/max", ordered[-1]

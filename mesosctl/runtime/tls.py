@@ -79,11 +79,13 @@ def load_server_tls(environment: Mapping[str, str]) -> Tls | None:
 
     client_settings = settings.make_client()
     settings.load_certificate(client_settings.context)
-    warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED,)
+    warnings = () if client_settings.context.verify_mode is ssl.CERT_REQUIRED else (_UNVERIFIED_WARNING,)
     return Tls(server, client_settings, plain_too=client_settings.downgrades, warnings=warnings)
 
 
-_UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY_SERVER_CERT=true and {PREFIX}CA_FILE"
+_UNVERIFIED_WARNING = (
+    f"The certificates of servers are not verified: set {PREFIX}VERIFY_SERVER_CERT=true and {PREFIX}CA_FILE"
+)
 
 
 def load_client_tls(environment: Mapping[str, str]) -> Client | None:
@@ -92,7 +94,7 @@ def load_client_tls(environment: Mapping[str, str]) -> Client | None:
     Unlike a server, a client need not have a certificate.
     """
     settings = _Settings(environment)
-    return _make_client_with_certificate(settings) if settings.enabled else None
+    return _make_client_with_optional_certificate(settings) if settings.enabled else None
 
 
 def load_zookeeper_tls(environment: Mapping[str, str]) -> ssl.SSLContext | None:
@@ -102,10 +104,10 @@ def load_zookeeper_tls(environment: Mapping[str, str]) -> ssl.SSLContext | None:
     expose.
     """
     settings = _Settings(environment)
-    return _make_client_with_certificate(settings).context if settings.zookeeper else None
+    return _make_client_with_optional_certificate(settings).context if settings.zookeeper else None
 
 
-def _make_client_with_certificate(settings: _Settings) -> Client:
+def _make_client_with_optional_certificate(settings: _Settings) -> Client:
     """Return the settings of a client that presents its own certificate, if one is configured."""
     client_settings = settings.make_client()
     if settings.get_text("CERT_FILE") and settings.get_text("KEY_FILE"):

@@ -20,10 +20,10 @@ if TYPE_CHECKING:
     from cryptography import x509
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 
-AUTHORITY_VALID = timedelta(days=20 * 365)
-VALID = timedelta(days=800)
+CA_LIFETIME = timedelta(days=20 * 365)
+HOST_CERTIFICATE_LIFETIME = timedelta(days=800)
 """How long a host's certificate is valid. Browsers refuse certificates that are valid for more than 825 days."""
-CLOCKS_DIFFER = timedelta(days=1)
+CLOCK_SKEW_ALLOWANCE = timedelta(days=1)
 """How far a certificate is backdated, so that a host whose clock is behind accepts it."""
 
 
@@ -48,7 +48,7 @@ def create_ca(cluster: str, now: datetime) -> Identity:
     )
 
     builder = (
-        _start_certificate(name, name, key, now, AUTHORITY_VALID)
+        _start_certificate(name, name, key, now, CA_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(usage, critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
@@ -71,14 +71,14 @@ def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as
     identifier = signer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
 
     builder = (
-        _start_certificate(_make_x509_name(names[0]), signer.subject, key, now, VALID)
+        _start_certificate(_make_x509_name(names[0]), signer.subject, key, now, HOST_CERTIFICATE_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([_make_alternative_name(name) for name in names]), critical=False)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
         .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
     )
     identity = _sign_certificate(builder, key, signing_key=_load_private_key(ca))
-    return Certified(identity, keystore="", names=names, until=(now + VALID).timestamp())
+    return Certified(identity, keystore="", names=names, until=(now + HOST_CERTIFICATE_LIFETIME).timestamp())
 
 
 def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
@@ -201,7 +201,7 @@ def _start_certificate(
         .issuer_name(issuer)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now.astimezone(UTC) - CLOCKS_DIFFER)
+        .not_valid_before(now.astimezone(UTC) - CLOCK_SKEW_ALLOWANCE)
         .not_valid_after(now.astimezone(UTC) + lifetime)
     )
 

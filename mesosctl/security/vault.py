@@ -56,7 +56,7 @@ PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
 RENEW_BEFORE_EXPIRY = timedelta(days=400)
 """A certificate is renewed as soon as its remaining lifetime is shorter than this."""
-SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
+ROLES_WITH_CERTIFICATE = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
 def read(state: ClusterState) -> Vault | None:
@@ -171,7 +171,7 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
         # An agent's certificate must not have any name that a server's certificate has.
         if _is_agent_only(cluster, host):
             yield make_need(host, agent_principal(host.name))
-        elif host.roles & SERVERS:
+        elif host.roles & ROLES_WITH_CERTIFICATE:
             yield make_need(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
 
     for host in cluster.hosts:
@@ -257,7 +257,7 @@ def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
     a flag requires client certificates.
     """
     # A host without Mesos, ZooKeeper or Marathon needs a certificate only for its node exporter.
-    if host.roles and not host.roles & SERVERS:
+    if host.roles and not host.roles & ROLES_WITH_CERTIFICATE:
         return cluster.hardening.protect_monitoring
 
     flags = {**cluster.mesos.master.flags, **cluster.mesos.agent.flags}

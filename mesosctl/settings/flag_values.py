@@ -25,10 +25,19 @@ from mesosctl.settings.kinds import Boolean, Choice, Free, ScalarKind, Text, Wro
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 
 UNITS = ("ns", "us", "ms", "secs", "mins", "hrs", "days", "weeks")
-_SHORT = {"s": "secs", "sec": "secs", "m": "mins", "min": "mins", "h": "hrs", "hr": "hrs", "d": "days", "": "secs"}
+_UNIT_SUGGESTIONS = {
+    "s": "secs",
+    "sec": "secs",
+    "m": "mins",
+    "min": "mins",
+    "h": "hrs",
+    "hr": "hrs",
+    "d": "days",
+    "": "secs",
+}
 """Common abbreviations of units that Mesos does not accept, and the unit to suggest for each."""
 _DURATION = rf"[0-9]*\.?[0-9]+({'|'.join(UNITS)})"
-_SECONDS = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
+_SECONDS_PER_UNIT = dict(zip(UNITS, (1e-9, 1e-6, 1e-3, 1, 60, 3600, 86400, 604800), strict=True))
 
 
 def parse_duration_seconds(text: str) -> float | None:
@@ -37,7 +46,7 @@ def parse_duration_seconds(text: str) -> float | None:
     if not match:
         return None
     unit = match[1]
-    return float(text.removesuffix(unit)) * _SECONDS[unit]
+    return float(text.removesuffix(unit)) * _SECONDS_PER_UNIT[unit]
 
 
 class _Duration(Text):
@@ -49,12 +58,12 @@ class _Duration(Text):
     def parse(self, text: str) -> Any:
         match = re.fullmatch(r"([0-9.]+) *([a-z]*)", text.lower())
         if match and not re.fullmatch(self.pattern, text):
-            unit = match[2] if match[2] in UNITS else _SHORT.get(match[2])
+            unit = match[2] if match[2] in UNITS else _UNIT_SUGGESTIONS.get(match[2])
             raise Wrong(suggestion=f"{match[1]}{unit}" if unit else "")
         return super().parse(text)
 
 
-class _Switch(ScalarKind):
+class _BooleanFlag(ScalarKind):
     """A boolean flag. It accepts the inventory's spellings, such as `yes`, and returns one that the programs accept."""
 
     expected = Boolean.expected
@@ -64,7 +73,7 @@ class _Switch(ScalarKind):
 
 
 KINDS: Mapping[str, ScalarKind] = {
-    "boolean": _Switch(),
+    "boolean": _BooleanFlag(),
     "duration": _Duration(),
     "integer": Text("a whole number", r"[+-]?[0-9]+"),
     "number": Text("a number", r"[+-]?[0-9]*\.?[0-9]+"),

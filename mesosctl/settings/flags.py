@@ -79,7 +79,7 @@ LIBPROCESS_FLAGS = {
     "LIBPROCESS_PORT": "port",
 }
 """Environment variables of libprocess (Mesos' networking library), each with the flag that has the same effect."""
-LIBPROCESS = frozenset(
+LIBPROCESS_VARIABLES = frozenset(
     "LIBPROCESS_" + name
     for name in (
         *("ENABLE_PROFILER", "IP6", "LIBEV_NUM_IO_THREADS", "MEMORY_PROFILING", "METRICS_SNAPSHOT_ENDPOINT_RATE_LIMIT"),
@@ -101,7 +101,7 @@ _RENAMED_FLAGS = {
     "user_sorter": "role_sorter",
 }
 """Flags of earlier Mesos releases, with their current names. Names with `slave` for `agent` are translated in code."""
-_USELESS = frozenset(("help", "version"))
+_PRINT_AND_EXIT_FLAGS = frozenset(("help", "version"))
 """Flags that make the program print something and exit. They are refused."""
 
 
@@ -141,14 +141,14 @@ class MesosFlag(OwnedName):
 
     def parse(self, text: str) -> str:
         """Return the current name of the flag. For an unknown flag, raise `Wrong` with the closest name."""
-        if text in LIBPROCESS:
+        if text in LIBPROCESS_VARIABLES:
             return text
 
         name: str = super().parse(LIBPROCESS_FLAGS.get(text, text))
         known_flags = load_mesos_flags(self.program).keys()
         if name not in known_flags:
             name = _RENAMED_FLAGS.get(name, name.replace("slave", "agent"))
-        if name in known_flags and name not in _USELESS:
+        if name in known_flags and name not in _PRINT_AND_EXIT_FLAGS:
             return name
 
         negated_flag = name.removeprefix("no-")
@@ -156,13 +156,13 @@ class MesosFlag(OwnedName):
             raise Wrong("use `false` to turn a flag off", f"`{negated_flag}: false`")
 
         if text.startswith("LIBPROCESS_"):
-            suggestion = find_closest_match(text, LIBPROCESS)
+            suggestion = find_closest_match(text, LIBPROCESS_VARIABLES)
         else:
-            suggestion = find_closest_match(name, known_flags - _USELESS)
+            suggestion = find_closest_match(name, known_flags - _PRINT_AND_EXIT_FLAGS)
         raise Wrong(f"mesos-{self.program} has no flag `{text}`", suggestion)
 
     def schema(self) -> dict[str, Any]:
-        names = sorted(load_mesos_flags(self.program).keys() - _USELESS - self.owned.keys())
+        names = sorted(load_mesos_flags(self.program).keys() - _PRINT_AND_EXIT_FLAGS - self.owned.keys())
         return {"anyOf": [{"enum": names}, {"pattern": "^(MESOS|LIBPROCESS)_[A-Za-z0-9_]+$"}, {"pattern": "slave"}]}
 
 

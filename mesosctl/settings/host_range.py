@@ -17,9 +17,9 @@ from mesosctl.settings.kinds import Wrong
 MAX_HOSTS = 10_000
 """The most hosts in a range or a list, so that a mistyped range is reported instead of filling the memory."""
 
-NUMBERS = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
+NUMBER_RANGE = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
 _IPV4 = r"(?:[0-9]{1,3}\.){3}[0-9]{1,3}"
-_ADDRESSES = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
+_ADDRESS_RANGE = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
 """Matches a range of IPv4 addresses that is the whole address in a word.
 
 It must begin the word or follow `=`, `@` or `/`, and must end the word or precede `:` or `/`.
@@ -69,16 +69,16 @@ def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str
 
 def _parse(word: str) -> _Range | None:
     """Return the range in a word, or None if it has none. Raises `Wrong` for an invalid range."""
-    if match := re.search(NUMBERS, word):
+    if match := re.search(NUMBER_RANGE, word):
         host_range = _parse_number_range(match)
-    elif match := re.search(_ADDRESSES, word):
+    elif match := re.search(_ADDRESS_RANGE, word):
         host_range = _parse_address_range(match)
     else:
         return None
 
     if "=" in word:
         raise Wrong("a range cannot have a name", expected="a range without `NAME=`, or one entry for each host")
-    if len(re.findall(NUMBERS, word)) > 1:
+    if len(re.findall(NUMBER_RANGE, word)) > 1:
         raise Wrong("an entry can have only one range", expected="several entries with one range each")
     if not host_range.numbers:
         raise Wrong(f"the range `{match[0]}` ends before it begins", expected="the lower end first")

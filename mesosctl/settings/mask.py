@@ -24,13 +24,13 @@ HIDDEN = "********"
 
 VALUE = r"""(?:'[^'\n]*'|"(?:\\.|[^"\\\n])*"|\\.|['"][^\n]*|[^\s;'"\\])+"""
 """Matches a value in a configuration file, JSON or a shell. An unclosed quote extends to the end of the line."""
-NAMES = r"(?:password|passwd|passphrase|secret)"
-PLACES = re.compile(
+SECRET_WORDS = r"(?:password|passwd|passphrase|secret)"
+SECRET_IN_CONTEXT = re.compile(
     # A password in a URL may contain `@` and `/`. A port number after the colon is not a password.
     r"(?P<url>[a-z+]://[^/\s:@'\"<>]*:(?!\d+(?:[/,\s'\"<>]|$)))[^\s'\"<>]{1,512}(?=@)"
-    rf"|(?P<line>^[-+ ]?[ \t]*[\w.]*{NAMES}[ \t]*[=:][ \t]*)[^\s\"'][^\n]*"
-    rf"|(?P<key>{NAMES}\\*[\"']?[ \t]*[=:][ \t]*){VALUE}"
-    rf"|(?P<flag>(?<![\w-])--[\w-]{{0,64}}{NAMES}[ \t]+){VALUE}"
+    rf"|(?P<line>^[-+ ]?[ \t]*[\w.]*{SECRET_WORDS}[ \t]*[=:][ \t]*)[^\s\"'][^\n]*"
+    rf"|(?P<key>{SECRET_WORDS}\\*[\"']?[ \t]*[=:][ \t]*){VALUE}"
+    rf"|(?P<flag>(?<![\w-])--[\w-]{{0,64}}{SECRET_WORDS}[ \t]+){VALUE}"
     r"|(?P<credentials>http_credentials[ \t=]+)(?!['\"]?(?:file:)?/)[^\s;]+"
     r"|(?P<element><(?:password|passphrase)>)(?:<!\[CDATA\[[^\]]*\]\]>|[^<])+"
     r"|(?P<docker>\"(?:auth|identitytoken)\\?\"[ \t]*:[ \t]*\\?\")[^\"\\]+"
@@ -44,13 +44,13 @@ In each alternative, the named group is the text before the secret, which stays 
 
 MARKER = re.compile(r"-{4,5} ?(BEGIN|END) ([A-Z0-9 ]+?) ?-{4,5}")
 """Matches the BEGIN or END line of a PEM, PGP or SSH2 block. Group 2 is the block's type, such as "PRIVATE KEY"."""
-PRIVATE = "PRIVATE KEY"
-BODY = re.compile(
+PRIVATE_KEY = "PRIVATE KEY"
+KEY_BODY_LINE = re.compile(
     r"[-+ \t>]*(?:[A-Za-z0-9+/]{24,}={0,2}|[A-Za-z0-9+/]*={1,2}|=[A-Za-z0-9+/]{4}"
     r"|(?:Proc-Type|DEK-Info|Version|Comment|Subject|Hash|Charset): .*)?\s*"
 )
 """Matches a line in the body of a key: base64, a header or an empty line."""
-TAIL = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
+LAST_KEY_BODY_LINE = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
 LONE_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. It may be the middle of a key whose BEGIN and END are outside the hunk."""
@@ -65,7 +65,7 @@ def hide_keys(text: str) -> str:
     Consecutive hidden lines are collapsed into one.
     """
     # A hunk of a diff (`@@`) may show the middle of a key without the words "PRIVATE KEY".
-    if PRIVATE not in text and "@@" not in text:
+    if PRIVATE_KEY not in text and "@@" not in text:
         return text
 
     tracker = _KeyTracker(diff=re.search(r"^@@ ", text, re.MULTILINE) is not None)
@@ -92,7 +92,7 @@ def _hide_above(lines: list[str]) -> None:
         sign = lines[index][:1]
         # The last line of a key's body is often short. A diff has two such lines, the removed one and the added one.
         may_be_short = not seen_signs or (sign in ("-", "+") and sign not in seen_signs)
-        pattern = TAIL if may_be_short else BODY
+        pattern = LAST_KEY_BODY_LINE if may_be_short else KEY_BODY_LINE
         if not pattern.fullmatch(lines[index]):
             break
         seen_signs.add(sign)
@@ -143,7 +143,7 @@ class _KeyTracker:
         position = 0
         for marker in markers:
             is_end, block_type = marker[1] == "END", marker[2]
-            ends_key = is_end and PRIVATE in block_type
+            ends_key = is_end and PRIVATE_KEY in block_type
 
             # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
             # missing.
@@ -167,14 +167,14 @@ class _KeyTracker:
         If the END marker of a private key follows, base64 text just before it is hidden, even if no BEGIN marker was
         seen.
         """
-        if PRIVATE in self._block_type and part.strip("-+ \t\r"):
+        if PRIVATE_KEY in self._block_type and part.strip("-+ \t\r"):
             return HIDDEN
         return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if precedes_key_end else part
 
     def _mask_line_without_marker(self, line: str) -> str:
         """Mask a line that has no BEGIN or END marker, if it seems to belong to a private key."""
-        if PRIVATE in self._block_type:
-            if BODY.fullmatch(line):
+        if PRIVATE_KEY in self._block_type:
+            if KEY_BODY_LINE.fullmatch(line):
                 self._non_key_lines = 0
                 return _hide_line(line if self._has_diff_signs else line.lstrip("+"))
             self._non_key_lines += 1
@@ -185,7 +185,7 @@ class _KeyTracker:
             if LONE_KEY_LINE.fullmatch(line):
                 self._in_lone_key = True
             elif self._in_lone_key:
-                self._in_lone_key = TAIL.fullmatch(line) is not None
+                self._in_lone_key = LAST_KEY_BODY_LINE.fullmatch(line) is not None
             return _hide_line(line) if self._in_lone_key else line
         return line
 
@@ -220,9 +220,9 @@ class Mask:
 
         # socat's credentials file contains only `user:password`, so a password there is recognised by the user name.
         user = re.escape(cluster.proxy.username or "")
-        self._login = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
+        self._user_and_password = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
 
-        self._thread = threading.local()
+        self._thread_state = threading.local()
         # Cache the results, because some diffs grow with the number of hosts, and most hosts report the same texts.
         self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
         self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
@@ -240,18 +240,18 @@ class Mask:
         # keys and passwords. `find_in` returns the longest first, because one spelling may contain a shorter one.
         if present := self._spellings.find_in(text):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
-        if self._login:
-            text = self._login.sub(rf"\1{HIDDEN}", text)
+        if self._user_and_password:
+            text = self._user_and_password.sub(rf"\1{HIDDEN}", text)
         # Keep the text before the secret, which is the one named group that has matched.
-        return PLACES.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
+        return SECRET_IN_CONTEXT.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
 
     def _hide_key_in_line(self, line: str) -> str:
         """Hide a single line if it belongs to a private key, judging by the earlier lines of the same thread."""
-        tracker: _KeyTracker | None = getattr(self._thread, "keys", None)
+        tracker: _KeyTracker | None = getattr(self._thread_state, "keys", None)
         if tracker is None:
-            if PRIVATE not in line:
+            if PRIVATE_KEY not in line:
                 return line
-            tracker = self._thread.keys = _KeyTracker()
+            tracker = self._thread_state.keys = _KeyTracker()
         masked_line, _lacks_begin = tracker.mask_line(line)
         return masked_line
 

@@ -14,7 +14,7 @@ from mesosctl.errors import InventoryError, Severity
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable_line
 
-WIDTH = 160
+MAX_SOURCE_WIDTH = 160
 """The most characters of a source line that are shown. Of a longer line, the part around the caret is shown."""
 
 
@@ -87,10 +87,10 @@ def find_closest_match(word: str, choices: Iterable[str]) -> str:
 
 def _format_source_with_caret(source: str, caret: int) -> tuple[str, str]:
     """Return two lines: the source line, made safe for a terminal, and a line with a caret under the position."""
-    if len(source) > WIDTH:
+    if len(source) > MAX_SOURCE_WIDTH:
         # Centre the caret, unless the part that is shown would then extend beyond either end of the line.
-        start = max(0, min(caret - WIDTH // 2, len(source) - WIDTH))
-        source, caret = source[start : start + WIDTH], caret - start
+        start = max(0, min(caret - MAX_SOURCE_WIDTH // 2, len(source) - MAX_SOURCE_WIDTH))
+        source, caret = source[start : start + MAX_SOURCE_WIDTH], caret - start
     shown = printable_line(source)
     return shown, "".join(_make_padding(c) for c in shown[:caret]) + "^"
 

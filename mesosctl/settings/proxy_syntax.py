@@ -19,7 +19,9 @@ from mesosctl.settings.values import Secret
 LOCAL_HOSTS = ("localhost", "127.0.0.1")
 """The names under which a host reaches itself. They never go through the proxy."""
 
-_SEPARATE_LOGIN = "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
+_SEPARATE_CREDENTIALS_ADVICE = (
+    "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
+)
 """What the warning about a password in a URL recommends instead."""
 
 
@@ -83,10 +85,12 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
             continue
 
         key_path = (*path, name)
-        if _is_new(values, "username", address.username, key_path, reader):
+        if _check_is_unset(values, "username", address.username, key_path, reader):
             values["username"] = address.username
-        if address.password is not None and _is_new(values, "password", address.password, key_path, reader):
-            values["password"] = read_literal_secret(address.password, address.mark, key_path, reader, _SEPARATE_LOGIN)
+        if address.password is not None and _check_is_unset(values, "password", address.password, key_path, reader):
+            values["password"] = read_literal_secret(
+                address.password, address.mark, key_path, reader, _SEPARATE_CREDENTIALS_ADVICE
+            )
 
     if "password" in values and "username" not in values:
         # `involved` suppresses the error if the username is missing only because it was reported as invalid.
@@ -95,7 +99,7 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
         values["ca"] = form.extract_certificates(values["ca"])
 
 
-def _is_new(values: dict[str, Any], key: str, value: str, key_path: KeyPath, reader: SettingsReader) -> bool:
+def _check_is_unset(values: dict[str, Any], key: str, value: str, key_path: KeyPath, reader: SettingsReader) -> bool:
     """Return whether `values` has no `key` yet. If its `key` differs from `value`, also report an error at
     `key_path`.
     """

@@ -77,48 +77,48 @@ class SettingsReader:
         self.files: dict[Path, None] = {}
         """The files that the inventory refers to, such as secrets, keys and certificates."""
 
-        self._places: dict[KeyPath, Mark] = {(): Mark(1, 1)}
-        self._cleared: dict[KeyPath, Mark] = {}
-        self._broken: set[KeyPath] = set()
-        self._malformed: set[Mark] = set()
+        self._value_positions: dict[KeyPath, Mark] = {(): Mark(1, 1)}
+        self._null_positions: dict[KeyPath, Mark] = {}
+        self._invalid_paths: set[KeyPath] = set()
+        self._invalid_yaml_positions: set[Mark] = set()
 
     def record_position(self, path: KeyPath, mark: Mark) -> None:
         """Remember where the value at a path is written."""
-        self._places[path] = mark
+        self._value_positions[path] = mark
 
     def has_value(self, path: KeyPath) -> bool:
         """Whether the inventory has a value at this path, valid or not."""
-        return path in self._places
+        return path in self._value_positions
 
     def record_null(self, path: KeyPath, mark: Mark) -> None:
         """Remember that the inventory sets a key to `null`."""
-        self._cleared[path] = mark
+        self._null_positions[path] = mark
 
     def mentions(self, path: KeyPath) -> bool:
         """Whether the inventory sets a key, either to a value or to `null`."""
-        return self.has_value(path) or path in self._cleared
+        return self.has_value(path) or path in self._null_positions
 
     def get_key_lines(self) -> dict[KeyPath, int]:
         """Return the line of each key that the inventory mentions."""
-        return {path: mark.line for path, mark in (self._places | self._cleared).items()}
+        return {path: mark.line for path, mark in (self._value_positions | self._null_positions).items()}
 
     def is_invalid(self, path: KeyPath) -> bool:
         """Whether the value at this path was reported as invalid."""
-        return path in self._broken
+        return path in self._invalid_paths
 
     def error(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> Invalid:
         """Report an error at a position in the text. Return `INVALID`, which the caller can return in place of the
         value.
         """
         mark = at.mark if isinstance(at, Scalar) else at
-        if mark not in self._malformed:
+        if mark not in self._invalid_yaml_positions:
             self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
         return INVALID
 
     def report_invalid_yaml(self, mark: Mark, message: str) -> None:
         """Report invalid YAML at a position, and suppress later errors at the same position."""
         self.error(mark, message)
-        self._malformed.add(mark)
+        self._invalid_yaml_positions.add(mark)
 
     def warning(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> None:
         mark = at.mark if isinstance(at, Scalar) else at
@@ -130,13 +130,13 @@ class SettingsReader:
 
     def invalidate(self, path: KeyPath) -> None:
         """Remember that the value at a path is unusable."""
-        self._broken.add(path)
+        self._invalid_paths.add(path)
 
     def find_position(self, path: KeyPath) -> Mark:
         """Return the position of a key, or of the nearest enclosing section if the inventory does not have the key."""
-        while path not in self._places:
+        while path not in self._value_positions:
             path = path[:-1]
-        return self._places[path]
+        return self._value_positions[path]
 
     def complain(
         self,
@@ -154,7 +154,7 @@ class SettingsReader:
         """
         for key_path in (path, *involved):
             # An invalid section also makes all keys in it invalid.
-            if any(key_path[:length] in self._broken for length in range(len(key_path) + 1)):
+            if any(key_path[:length] in self._invalid_paths for length in range(len(key_path) + 1)):
                 return
 
         self.findings[UnplacedProblem(severity, self.find_position(path), message, expected, suggestion)] = None

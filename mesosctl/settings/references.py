@@ -24,11 +24,11 @@ from mesosctl.support.text import detect_utf16
 
 LITERAL = "literal"
 """The reference of a `Secret` that is written in the inventory itself."""
-PLAIN_TEXT = "the inventory contains a secret in plain text"
-_VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
+PLAIN_TEXT_WARNING = "the inventory contains a secret in plain text"
+_VARIABLE_WITH_DEFAULT = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
 _SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
-MAX_SIZE = 64 * 1024
+MAX_SECRET_SIZE = 64 * 1024
 MARATHON_SECRETS = ("http_credentials", "mesos_authentication_secret", "ssl_keystore_password")
 """Flags of Marathon whose value is a secret."""
 
@@ -94,8 +94,8 @@ class SecretKind(Kind):
         value = value.removesuffix("\n").removesuffix("\r")
         if not value and self._is_required(reader):
             return reader.error(node, f"the secret file {path} is empty")
-        if len(value) > MAX_SIZE:
-            return reader.error(node, f"the secret file {path} is larger than {MAX_SIZE // 1024} KiB")
+        if len(value) > MAX_SECRET_SIZE:
+            return reader.error(node, f"the secret file {path} is larger than {MAX_SECRET_SIZE // 1024} KiB")
         return self._create_secret(reference, value or None, node, reader)
 
     def _create_secret(self, reference: str, value: str | None, node: nodes.Scalar, reader: SettingsReader) -> Any:
@@ -171,7 +171,7 @@ def read_literal_secret(
     reader.hide(mark)
     if not _is_one_line(value):
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
-    reader.warning(mark, PLAIN_TEXT, expected=expected)
+    reader.warning(mark, PLAIN_TEXT_WARNING, expected=expected)
     if _SHELL_VARIABLE.fullmatch(value):
         reader.warning(mark, "this secret looks like a variable, but is used as it is written", expected=expected)
     return Secret(LITERAL, value)
@@ -188,7 +188,7 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
     elif scheme == "file" and rest:
         try:
             with resolve_path(rest, Path()).open("rb") as file:
-                value = _read_text(file)[:MAX_SIZE].removesuffix("\n").removesuffix("\r")
+                value = _read_text(file)[:MAX_SECRET_SIZE].removesuffix("\n").removesuffix("\r")
         except (OSError, UnicodeDecodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
@@ -205,7 +205,7 @@ def resolve_path(text: str, folder: Path) -> Path:
 
     `~` is the home directory. `${NAME:-PATH}` is the environment variable NAME, or PATH if that is not set.
     """
-    text = _VARIABLE.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
+    text = _VARIABLE_WITH_DEFAULT.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
     try:
         return folder / Path(text).expanduser()
     # The user in `~user` does not exist.
@@ -248,7 +248,7 @@ def _read_text(file: BinaryIO) -> str:
     A UTF-8 byte-order mark is kept, because existing passwords and passphrases may include it.
     """
     # A character takes up to 4 bytes. Read a few characters more than are allowed, so that the excess shows.
-    data = file.read(4 * (MAX_SIZE + 4))
+    data = file.read(4 * (MAX_SECRET_SIZE + 4))
     return data.decode("utf-16" if detect_utf16(data) else "utf-8")
 
 

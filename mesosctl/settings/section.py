@@ -34,7 +34,7 @@ class Section(Kind):
         self.model = model
         self.keys = {key.name: key for key in (collect_keys(model) if keys is None else keys)}
         self.expected = "a mapping with the keys " + ", ".join(self.keys)
-        self._by_word = {word: key for key in self.keys.values() for word in (key.name, *key.synonyms)}
+        self._keys_by_name_or_synonym = {word: key for key in self.keys.values() for word in (key.name, *key.synonyms)}
         self._finish = finish
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
@@ -57,13 +57,13 @@ class Section(Kind):
         values: dict[str, Any] = {}
         spellings: dict[str, str] = {}  # For each key that is present, the word with which it is written.
         for word, (word_node, value_node) in node.entries.items():
-            key = self._by_word.get(word)
+            key = self._keys_by_name_or_synonym.get(word)
             if key is None:
                 # The key that was probably meant counts as present, so that one typo causes one message.
                 meant = self._report_unknown_key(word, word_node, value_node, path, reader)
                 spellings.setdefault(meant, word)
                 reader.invalidate((*path, meant))
-            elif key.name in spellings and spellings[key.name] in self._by_word:
+            elif key.name in spellings and spellings[key.name] in self._keys_by_name_or_synonym:
                 # The key has already appeared under a valid name, which is a synonym of this word and not a typo.
                 reader.error(word_node, f"`{word}` and `{spellings[key.name]}` mean the same; remove one")
             else:
@@ -99,7 +99,7 @@ class Section(Kind):
 
         # Messages and the manual call a nested key `proxy.username`, so people write it that way.
         outer, _, inner = word.partition(".")
-        section = self._by_word[outer].kind if outer in self._by_word else None
+        section = self._keys_by_name_or_synonym[outer].kind if outer in self._keys_by_name_or_synonym else None
         if inner and isinstance(section, Section):
             reader.error(
                 word_node,
@@ -108,7 +108,7 @@ class Section(Kind):
             )
             return ""
 
-        meant = find_closest_match(word, self._by_word)
+        meant = find_closest_match(word, self._keys_by_name_or_synonym)
         # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(
             word_node,
@@ -117,9 +117,9 @@ class Section(Kind):
             suggestion=meant or reader.elsewhere(word),
         )
         # The message shows the line, and a misspelled `password` still has a password on it.
-        if meant and self._by_word[meant].kind.secret:
+        if meant and self._keys_by_name_or_synonym[meant].kind.secret:
             reader.hide(value.mark)
-        return self._by_word[meant].name if meant else ""
+        return self._keys_by_name_or_synonym[meant].name if meant else ""
 
     def schema(self) -> dict[str, Any]:
         """Return the JSON Schema of the section, in which the synonyms of a key appear as deprecated keys."""

@@ -20,7 +20,7 @@ MAX_DEPTH = 40
 MAX_MERGED = 1_000_000
 """How many entries all merge keys (`<<`) of a document may copy together."""
 
-_SYNTAX = {
+_SYNTAX_MESSAGES = {
     "found character that cannot start any token": "this character cannot start a value; quote the value",
     "mapping values are not allowed in this context": "unexpected `: `; quote a value that contains one",
     "could not find expected ':'": "a key without `:`",
@@ -97,7 +97,7 @@ def _describe_syntax_error(error: yaml.MarkedYAMLError, text: str) -> str:
         if "mapping values are not allowed" in problem and re.fullmatch(r" +[\w.-]+", line[: mark.column]):
             return "a key that is indented below a value; a key has either a value or further keys, not both"
 
-    return _SYNTAX.get(problem, problem)
+    return _SYNTAX_MESSAGES.get(problem, problem)
 
 
 class _Builder:
@@ -108,10 +108,10 @@ class _Builder:
         self.wants_more = True
         """False after an error that ends the parsing."""
         self._complain = complain
-        self._open: list[_Frame] = []
+        self._open_frames: list[_Frame] = []
         """The lists and mappings that have begun and not yet ended, the innermost last."""
         self._anchors: dict[str, Node] = {}
-        self._merged = 0
+        self._merged_entry_count = 0
 
     def feed(self, event: Any) -> None:
         """Add what one YAML event describes to the tree."""
@@ -131,7 +131,7 @@ class _Builder:
             self._refuse_tag(event, mark)
             self._push(self._begin_node(event, Mapping(mark, is_flow=bool(event.flow_style))), mark)
         elif isinstance(event, yaml.CollectionEndEvent):
-            frame = self._open.pop()
+            frame = self._open_frames.pop()
             if isinstance(frame.node, Mapping):
                 self._apply_merges(frame.node, frame.merges)
 
@@ -154,7 +154,7 @@ class _Builder:
         node = self._anchors.get(anchor or "")
         if node is None:
             self._complain(mark, f"`*{anchor}` refers to an anchor `&{anchor}` that is not defined above")
-        elif any(frame.node is node for frame in self._open):
+        elif any(frame.node is node for frame in self._open_frames):
             self._complain(mark, f"`*{anchor}` contains itself")
         else:
             return node
@@ -169,16 +169,16 @@ class _Builder:
 
     def _push(self, node: Node, mark: Mark) -> None:
         """Make a list or a mapping the innermost open collection, to which the following nodes are added."""
-        if len(self._open) >= MAX_DEPTH:
+        if len(self._open_frames) >= MAX_DEPTH:
             self._abandon(mark, f"nested deeper than {MAX_DEPTH} levels")
-        self._open.append(_Frame(node))
+        self._open_frames.append(_Frame(node))
 
     def _attach_node(self, node: Node) -> None:
         """Add a node to the innermost open collection: as an item of a list, or as a key or a value of a mapping."""
-        if not self._open:
+        if not self._open_frames:
             self.root = node
             return
-        frame = self._open[-1]
+        frame = self._open_frames[-1]
         if isinstance(frame.node, Sequence):
             frame.node.items.append(node)
         elif frame.key is None:
@@ -217,8 +217,8 @@ class _Builder:
                 if not isinstance(source, Mapping):
                     self._complain(source.mark, "`<<` takes a mapping, or a list of mappings")
                     continue
-                self._merged += len(source.entries)
-                if self._merged > MAX_MERGED:
+                self._merged_entry_count += len(source.entries)
+                if self._merged_entry_count > MAX_MERGED:
                     self._abandon(node.mark, f"`<<` copies more than {MAX_MERGED} entries")
                     return
                 for key, entry in source.entries.items():

@@ -13,14 +13,14 @@ from typing import NamedTuple
 
 DEFAULT_HEADROOM = 0.1
 """The default of the agent's `gc_disk_headroom`: the fraction of each disk that it tries to keep free."""
-MARGIN = 0.1
+FILLING_MARGIN = 0.1
 """A disk counts as FILLING once its free fraction is below the headroom plus this margin."""
 YOUNG_TRASH_SECONDS = 86400.0
 """Until it is this old, an entry in the trash is deleted only if the disk is FULL, and not if it is merely SHORT."""
 COPY_PREFIX = "mesosctl-copy-"
 """The name prefix of a folder in DISK/volumes that holds the copy of a volume during a backup or an export."""
 
-TOO_FULL = "may be deleted at once: the disk is too full to keep a trash"
+TOO_FULL_FOR_TRASH = "may be deleted at once: the disk is too full to keep a trash"
 """What a command prints before it destroys a volume on a full disk, instead of promising that the trash keeps it.
 
 The agent first deletes things that are cheaper to lose than the trash, but that may not free enough space.
@@ -97,7 +97,7 @@ class DiskSpace(NamedTuple):
             return Pressure.FULL
         if self.free_part < headroom:
             return Pressure.SHORT
-        if headroom and self.free_part < headroom + MARGIN:
+        if headroom and self.free_part < headroom + FILLING_MARGIN:
             return Pressure.FILLING
         return Pressure.NONE
 
@@ -109,7 +109,7 @@ class DiskSpace(NamedTuple):
 
     def room_until_filling(self, headroom: float) -> int:
         """Return how many bytes can be written before the pressure becomes FILLING."""
-        return self.room(headroom + MARGIN)
+        return self.room(headroom + FILLING_MARGIN)
 
     def room_until_full(self) -> int:
         """Return how many bytes can be written before the disk is full."""

@@ -26,11 +26,11 @@ log = logging.getLogger(__name__)
 
 BUDGET_SECONDS = 0.005
 """The CPU time that one match may take. An ordinary one takes microseconds."""
-MOST_ADDED_PARTS = 2000
+MAX_ADDED_PARTS = 2000
 """How many parts (see `PatternSize`) an expression may have beyond its length, once its repetitions are expanded."""
 _COSTLY_SECONDS = 0.0001
 """A match that takes longer than this has its outcome cached."""
-_MOST_REMEMBERED = 2**17
+_MAX_CACHED_OUTCOMES = 2**17
 _READ_DIFFERENTLY = re.compile(
     r"""
       (?P<kept> \\N\{[^}]*\} | \\[^\n] )
@@ -89,7 +89,7 @@ def match_whole(pattern: str, text: str) -> MatchOutcome:
         log.warning("The regular expression %.200r takes too long for %.200r; simplify it", pattern, text)
 
     if time.thread_time() - began > _COSTLY_SECONDS:
-        if len(_slow_outcomes) >= _MOST_REMEMBERED:
+        if len(_slow_outcomes) >= _MAX_CACHED_OUTCOMES:
             oldest = next(iter(_slow_outcomes))
             del _slow_outcomes[oldest]
         _slow_outcomes[pattern, text] = outcome
@@ -133,8 +133,8 @@ def _compile_pattern(pattern: str) -> regex.Pattern[str] | str:
     import regex  # it takes 25 ms to load, and most programs never need it
 
     try:
-        if measure_pattern(pattern).parts > len(pattern) + MOST_ADDED_PARTS:
-            return f"its repetitions add more than {MOST_ADDED_PARTS} parts; use * or + instead of a count"
+        if measure_pattern(pattern).parts > len(pattern) + MAX_ADDED_PARTS:
+            return f"its repetitions add more than {MAX_ADDED_PARTS} parts; use * or + instead of a count"
         return regex.compile(_escape_ambiguous_text(pattern), regex.VERSION0, cache_pattern=False)
     except RecursionError:
         return "it is nested too deeply"

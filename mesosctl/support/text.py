@@ -9,7 +9,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-SHOWN = 5
+MAX_LISTED_NAMES = 5
 """How many names a message lists before it abbreviates."""
 
 _SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
@@ -133,7 +133,7 @@ def join_with_or(words: Sequence[str]) -> str:
 
 def list_some(names: Sequence[str], kind: str) -> str:
     """Return a list of names for a message. A long list is cut off, as in `a, b, c, d, e … (120 tasks)`."""
-    return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")
+    return ", ".join(names[:MAX_LISTED_NAMES]) + (f" … ({len(names)} {kind})" if len(names) > MAX_LISTED_NAMES else "")
 
 
 def host_list(names: Iterable[str], width: int) -> str:

@@ -31,7 +31,7 @@ from mesosctl.takeover.survey import Survey
 PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
 
 
-class Read(NamedTuple):
+class SurveyedHost(NamedTuple):
     """A host from the command line, with the survey that was read from it."""
 
     target: GivenHost
@@ -42,7 +42,7 @@ class Read(NamedTuple):
 
 
 @dataclass
-class Other:
+class UnsurveyedHost:
     """A host that was not surveyed, but that the configuration of the surveyed hosts refers to."""
 
     address: str
@@ -51,7 +51,9 @@ class Other:
     zookeeper_id: int | None = None
 
 
-def draft_inventory(hosts: Sequence[Read], name: str | None, key_file: Path | None = None) -> tuple[Draft, list[Other]]:
+def draft_inventory(
+    hosts: Sequence[SurveyedHost], name: str | None, key_file: Path | None = None
+) -> tuple[Draft, list[UnsurveyedHost]]:
     """Return the draft of the inventory, and the hosts in it that were not surveyed.
 
     `name` is the cluster's name and `key_file` the SSH key, if the operator gave them. Raise MesosctlError if no host
@@ -100,7 +102,7 @@ def draft_inventory(hosts: Sequence[Read], name: str | None, key_file: Path | No
     return draft, unsurveyed_hosts
 
 
-def _collect_registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
+def _collect_registered_agents(hosts: Sequence[SurveyedHost]) -> dict[str, str]:
     """Return the names under which agents are registered with the master, by the agents' addresses.
 
     An agent that has registered from a loopback address runs on the master's own host, so its name is listed under all
@@ -114,7 +116,7 @@ def _collect_registered_agents(hosts: Sequence[Read]) -> dict[str, str]:
     return registered
 
 
-def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
+def _find_programs(host: SurveyedHost, draft: Draft) -> dict[Role, Mapping[str, str]]:
     """Return the flags of a host's master, agent and Marathon, by role.
 
     If any of these three is running, the stopped ones are left out. Otherwise all that are configured count.
@@ -135,7 +137,7 @@ def _find_programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
 
 
 def _choose_host_name(
-    host: Read, agent_flags: Mapping[str, str] | None, agent_names_by_address: Mapping[str, str], draft: Draft
+    host: SurveyedHost, agent_flags: Mapping[str, str] | None, agent_names_by_address: Mapping[str, str], draft: Draft
 ) -> str:
     """Return the host's name in the inventory: the name that the operator gave, or else its own host name.
 
@@ -162,7 +164,7 @@ def _choose_host_name(
     return name if name not in draft.hosts else free_name(set(draft.hosts))
 
 
-def _draft_host(host: Read, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
+def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
     """Return the keys of one host in the inventory's `hosts`.
 
     If the host runs ZooKeeper, its address is the IP address by which the other ZooKeeper servers know it.
@@ -204,15 +206,15 @@ def _is_address(text: str) -> bool:
 
 def _add_unsurveyed_hosts(
     surveys: Mapping[str, Survey], flags_by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
-) -> list[Other]:
+) -> list[UnsurveyedHost]:
     """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
     surveyed_names = {name for survey in surveys.values() for name in survey.names()}
     surveyed_names |= {str(keys["address"]) for keys in draft.hosts.values()}
-    by_address: dict[str, Other] = {}
+    by_address: dict[str, UnsurveyedHost] = {}
     for address, role, zookeeper_id, name in _find_mentioned_hosts(surveys, flags_by_role):
         if address in surveyed_names or is_loopback(address):
             continue
-        other = by_address.setdefault(address, Other(address))
+        other = by_address.setdefault(address, UnsurveyedHost(address))
         other.roles.add(role)
         other.zookeeper_id = other.zookeeper_id or zookeeper_id
         other.name = other.name or name
@@ -236,7 +238,7 @@ def _add_unsurveyed_hosts(
     return list(by_address.values())
 
 
-def _guess_zookeeper_id(draft: Draft, other: Other) -> int:
+def _guess_zookeeper_id(draft: Draft, other: UnsurveyedHost) -> int:
     """Return an unused id for a ZooKeeper server whose real id is unknown, and remark that it is a guess."""
     used = {keys.get("zookeeper_id") for keys in draft.hosts.values()}
     draft.remark(other.address, "its zookeeper_id is a guess: compare it with the myid in its data directory")
@@ -273,7 +275,9 @@ def _find_mentioned_hosts(
                 yield address_without_port, Role.ZOOKEEPER, None, ""
 
 
-def _assume_more_masters(others: Mapping[str, Other], masters: Mapping[str, Mapping[str, str]], draft: Draft) -> None:
+def _assume_more_masters(
+    others: Mapping[str, UnsurveyedHost], masters: Mapping[str, Mapping[str, str]], draft: Draft
+) -> None:
     """If the quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
 
     Masters usually run on the same hosts as ZooKeeper. `masters` has the flags of each surveyed master.
@@ -355,7 +359,7 @@ def _draft_selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _draft_hosts_file(
-    hosts: Sequence[Read],
+    hosts: Sequence[SurveyedHost],
     agents: Mapping[str, Mapping[str, str]],
     agent_names_by_address: Mapping[str, str],
     draft: Draft,

@@ -16,7 +16,7 @@ from mesosctl.settings.references import holds_secret
 from mesosctl.settings.section import Section
 from mesosctl.support.text import list_some
 
-Place = tuple[str, ...]
+KeyPath = tuple[str, ...]
 """The path of a key of the inventory, such as `("mesos", "agent", "port")`."""
 
 
@@ -52,7 +52,7 @@ class Draft:
         self.remarks.append(Remark(where, what))
 
     @property
-    def grouped(self) -> list[str]:
+    def remark_lines(self) -> list[str]:
         """One line for each distinct remark, prefixed with the hosts that it applies to."""
         groups: dict[str, list[str]] = {}
         for where, what in dict.fromkeys(self.remarks):
@@ -61,7 +61,7 @@ class Draft:
                 hosts.append(where)
         return [f"{list_some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
-    def set(self, key_path: Place, value: Any) -> None:
+    def set(self, key_path: KeyPath, value: Any) -> None:
         """Set a key, unless the value is that key's default."""
         if find_default(key_path) == value:
             return
@@ -107,13 +107,13 @@ def _describe_difference(name: str, value: str | None, common: str | None) -> st
     return f"{here}, the others have {elsewhere}"
 
 
-def find_default(key_path: Place) -> Any:
+def find_default(key_path: KeyPath) -> Any:
     """Return the default of a key, or None if it has none or there is no such key."""
     section = _find_section(key_path[:-1])
     return section.keys[key_path[-1]].default if section and key_path[-1] in section.keys else None
 
 
-def keys_of(key_path: Place) -> list[str]:
+def keys_of(key_path: KeyPath) -> list[str]:
     """Return the keys of a section in the order of the documentation.
 
     The list is empty for a mapping whose keys the user chooses, such as `flags`.
@@ -122,7 +122,7 @@ def keys_of(key_path: Place) -> list[str]:
     return list(section.keys) if section else []
 
 
-def _find_section(key_path: Place) -> Section | None:
+def _find_section(key_path: KeyPath) -> Section | None:
     """Return the declaration of the inventory's section at this path, or None if the path does not lead to a
     section.
     """

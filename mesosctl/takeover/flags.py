@@ -11,10 +11,10 @@ import re
 import shlex
 from collections.abc import Iterable, Mapping, Sequence
 
-from mesosctl.settings.flags import LIBPROCESS
+from mesosctl.settings.flags import LIBPROCESS_VARIABLES
 from mesosctl.takeover.survey import Survey, parse_variables
 
-FILES = {
+VARIABLE_FILES = {
     "mesos-master": (
         "/etc/default/mesos",
         "/etc/default/mesos-master",
@@ -33,16 +33,16 @@ FILES = {
     "marathon": ("/etc/default/marathon",),
 }
 """The shell files that set each program's variables. A later file overrides an earlier one."""
-FOLDERS = {
+FLAG_FOLDERS = {
     "mesos-master": ("/etc/mesos-master/",),
     "mesos-agent": ("/etc/mesos-slave/", "/etc/mesos-agent/"),
     "marathon": ("/etc/marathon/conf/",),
 }
 """The folders that have one file for each flag, named after it. Files named `?name` and `?no-name` are switches."""
-PREFIX = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
-NO_FLAGS = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
+VARIABLE_PREFIXES = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
+NON_FLAG_VARIABLES = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
 """Variables that have a program's prefix, but are not flags. They are listed in lower case, without the prefix."""
-MESOSPHERE = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
+START_SCRIPT_VARIABLES = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
 """Variables of /etc/default, and the flags that the start scripts of the Mesosphere and Clusterd packages make of
 them.
 """
@@ -61,13 +61,13 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
 
     configured: dict[str, str] = {}
     is_configured = False
-    for path in FILES[program]:
+    for path in VARIABLE_FILES[program]:
         if path in survey.files:
             # An `-env.sh` file is written by the operator, so it shows that the program is meant to run on this host.
             is_configured = is_configured or path.endswith("-env.sh")
             configured |= _parse_variables(_read_shell_variables(survey.files[path]), program)
 
-    for folder in FOLDERS[program]:
+    for folder in FLAG_FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
                 # Packages create these folders on every host, so they count only if the program starts at boot.
@@ -93,7 +93,7 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
 
 def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
     """Return the flags that a program's environment variables set, such as `work_dir` for MESOS_WORK_DIR."""
-    prefix = PREFIX[program]
+    prefix = VARIABLE_PREFIXES[program]
     is_mesos = program != "marathon"
     flags: dict[str, str] = {}
 
@@ -102,11 +102,11 @@ def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, 
             flags[flag] = environment[variable]
 
     for name, value in environment.items():
-        if is_mesos and name in MESOSPHERE:
-            flags[MESOSPHERE[name]] = value
-        if name.startswith(prefix) and name.removeprefix(prefix).lower() not in NO_FLAGS:
+        if is_mesos and name in START_SCRIPT_VARIABLES:
+            flags[START_SCRIPT_VARIABLES[name]] = value
+        if name.startswith(prefix) and name.removeprefix(prefix).lower() not in NON_FLAG_VARIABLES:
             flags[name.removeprefix(prefix).lower()] = value
-        elif is_mesos and name in LIBPROCESS:
+        elif is_mesos and name in LIBPROCESS_VARIABLES:
             # These variables of libprocess have no flag. The inventory lists them among the flags, by their own names.
             flags[name] = value
     return flags

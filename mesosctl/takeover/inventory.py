@@ -15,19 +15,19 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.yaml_text import format_comment, format_flow
-from mesosctl.takeover.cluster import Other
-from mesosctl.takeover.draft import Draft, Place, keys_of
+from mesosctl.takeover.cluster import UnsurveyedHost
+from mesosctl.takeover.draft import Draft, KeyPath, keys_of
 
-HEAD = """\
+HEADER_COMMENT = """\
 The inventory of a cluster that was set up by hand, read from its hosts by `mesosctl init --from`.
 What is not here has its default; `mesosctl schema` has all keys. See what mesosctl would change with `mesosctl plan`.
 """
 
-Line = tuple[Place, str]
+Line = tuple[KeyPath, str]
 """The path of the key that a line sets, and the line. The path is empty for a comment or a blank line."""
 
 
-def format_draft(draft: Draft, unsurveyed_hosts: Sequence[Other], path: Path) -> str:
+def format_draft(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost], path: Path) -> str:
     """Return the text of a valid inventory. `path` is the file for which it is meant.
 
     The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
@@ -41,7 +41,7 @@ def format_draft(draft: Draft, unsurveyed_hosts: Sequence[Other], path: Path) ->
             return content + _format_remarks(draft)
 
         error = errors[0]
-        key_path: Place = ()
+        key_path: KeyPath = ()
         if 0 < error.line <= len(lines):
             key_path, _ = lines[error.line - 1]
         if _is_essential(key_path):
@@ -55,7 +55,7 @@ def format_draft(draft: Draft, unsurveyed_hosts: Sequence[Other], path: Path) ->
         _remove_key(draft, key_path)
 
 
-def _is_essential(key_path: Place) -> bool:
+def _is_essential(key_path: KeyPath) -> bool:
     """Return whether a key cannot be left out: a top-level key, a whole host, or a host's address or roles."""
     if len(key_path) < 2:
         return True
@@ -63,7 +63,7 @@ def _is_essential(key_path: Place) -> bool:
     return section == "hosts" and path_within_host in ([], ["address"], ["roles"])
 
 
-def _remove_key(draft: Draft, key_path: Place) -> None:
+def _remove_key(draft: Draft, key_path: KeyPath) -> None:
     section: Any = draft.values
     if key_path[0] == "hosts":
         section = draft.hosts
@@ -74,9 +74,9 @@ def _remove_key(draft: Draft, key_path: Place) -> None:
     del section[key_path[-1]]
 
 
-def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[Other]) -> Iterator[Line]:
+def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost]) -> Iterator[Line]:
     """Yield the lines of the inventory, with the top-level keys in the order of the documentation."""
-    yield from (((), f"# {line}") for line in HEAD.splitlines())
+    yield from (((), f"# {line}") for line in HEADER_COMMENT.splitlines())
     values = {**draft.values, "hosts": draft.hosts}
     unsurveyed_names = {host.name for host in unsurveyed_hosts}
 
@@ -98,7 +98,7 @@ def _format_lines(draft: Draft, unsurveyed_hosts: Sequence[Other]) -> Iterator[L
             yield from _format_key(("hosts", name), keys, indent="  ")
 
 
-def _format_key(key_path: Place, value: Any, indent: str) -> Iterator[Line]:
+def _format_key(key_path: KeyPath, value: Any, indent: str) -> Iterator[Line]:
     """Yield the lines of one key.
 
     The keys of a section are in the order of the documentation. Keys that are not documented come last.
@@ -119,7 +119,7 @@ def _format_remarks(draft: Draft) -> str:
     if not draft.remarks:
         return ""
     lines = ["", "# What the hosts have, and this inventory does not say:"]
-    for remark in draft.grouped:
+    for remark in draft.remark_lines:
         first, *rest = (line.removeprefix("# ") for line in format_comment(remark, indent=""))
         lines += [f"# - {first}", *(f"#   {line}" for line in rest)]
     return "\n".join(lines) + "\n"

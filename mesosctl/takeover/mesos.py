@@ -26,11 +26,11 @@ DEFAULTS = {
     "mesos-agent": {"port": "5051", "work_dir": "/tmp/mesos", "containerizers": "mesos"},
 }
 """The programs' own defaults for flags that mesosctl would set to something else."""
-OF_HOST = {"hostname", "ip", "advertise_ip", "hostname_lookup", "quiet", "http_address", "https_address"}
+HOST_SPECIFIC_FLAGS = {"hostname", "ip", "advertise_ip", "hostname_lookup", "quiet", "http_address", "https_address"}
 """Flags that follow from a host's name and address, or that the service sets itself."""
 
 
-class Election(NamedTuple):
+class ZkAddress(NamedTuple):
     """The parts of a zk:// address, which says where masters are elected or where Marathon keeps its state."""
 
     servers: tuple[str, ...]
@@ -40,13 +40,13 @@ class Election(NamedTuple):
     has_password: bool
 
 
-def parse_zk_url(url: str) -> Election | None:
+def parse_zk_url(url: str) -> ZkAddress | None:
     """Return the parts of a zk:// address, or None for any other text."""
     match = re.fullmatch(r"zk://(?:([^/@:]*)(?::([^/@]*))?@)?([^/@]+)(/.*)?", url.strip())
     if not match:
         return None
     username, password, servers, path = match.groups()
-    return Election(
+    return ZkAddress(
         servers=tuple(servers.split(",")),
         path=(path or "/").rstrip("/") or "/",
         username=username or "",
@@ -110,7 +110,7 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
     is left out, with a remark.
     """
     flags = {
-        host: {name: value for name, value in host_flags.items() if name not in OF_HOST}
+        host: {name: value for name, value in host_flags.items() if name not in HOST_SPECIFIC_FLAGS}
         for host, host_flags in by_host.items()
     }
     agreed = draft.choose_common_settings(flags, "Marathon")
@@ -174,7 +174,7 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
             # Older releases of Mesos have "slave" instead of "agent" in the names of flags.
             flag = name if name in known_flags or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")
             is_known = flag in known_flags or flag.startswith("LIBPROCESS_")
-            if flag in OF_HOST or not is_known:
+            if flag in HOST_SPECIFIC_FLAGS or not is_known:
                 continue
 
             # A password in the address of ZooKeeper is handled by `_draft_zk_path`.

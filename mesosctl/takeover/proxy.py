@@ -45,9 +45,9 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
     chosen = _choose_most_common(addresses)
     for kind, address in chosen.items():
-        draft.values.setdefault("proxy", {})[kind] = _remove_login(address)
-    _set_login(chosen, by_host, draft)
-    _set_exceptions([setting.value for setting in all_settings if setting.kind == "no"], draft)
+        draft.values.setdefault("proxy", {})[kind] = _remove_credentials(address)
+    _set_credentials(chosen, by_host, draft)
+    _set_no_proxy([setting.value for setting in all_settings if setting.kind == "no"], draft)
 
     tools_in_use = {setting.tool for setting in addresses}
     sudo_keeps_proxy = any(survey.sudo_keeps_proxy for survey in surveys.values())
@@ -85,7 +85,7 @@ def _choose_most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
 def _remark_other_proxies(host: str, settings: Sequence[FoundSetting], chosen: Mapping[str, str], draft: Draft) -> None:
     for tool, kind, value in settings:
         if kind in chosen and value != chosen[kind]:
-            proxy = _remove_login(value)
+            proxy = _remove_credentials(value)
             draft.remark(host, f"{tool} uses the proxy {proxy}, the inventory has one for all tools and hosts")
 
 
@@ -126,11 +126,11 @@ def _normalize_address(text: str) -> str:
     return text if text.endswith("/") else f"{text}/"
 
 
-def _remove_login(address: str) -> str:
+def _remove_credentials(address: str) -> str:
     return re.sub(r"://.*@", "://", address)
 
 
-def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
+def _set_credentials(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
     """Set `proxy.username` from the first chosen address that has one.
 
     A password is not written. The inventory refers to a variable for it instead.
@@ -151,7 +151,7 @@ def _set_login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSettin
         return
 
 
-def _set_exceptions(lists: list[str], draft: Draft) -> None:
+def _set_no_proxy(lists: list[str], draft: Draft) -> None:
     """Set `proxy.no_proxy` from the tools' comma-separated lists of hosts, domains and networks.
 
     The cluster's own hosts are left out, because mesosctl adds them. `NoProxy()` has the defaults, such as localhost.

@@ -23,7 +23,7 @@ DEFAULTS = {
     "autopurge.snapRetainCount": "3",
 }
 """ZooKeeper's own defaults for settings that mesosctl would set to something else."""
-SERVERS = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
+ENSEMBLE_SETTING = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
 """Matches the settings of zoo.cfg that define the servers of the ensemble, their groups and their weights."""
 
 
@@ -68,7 +68,7 @@ def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str
     The list of the ensemble's members is left out, and so is a `clientPortAddress` that is the server's own address.
     """
     server_settings = {**DEFAULTS, **parse_zoo_cfg(survey)}
-    for name in [name for name in server_settings if SERVERS.fullmatch(name)]:
+    for name in [name for name in server_settings if ENSEMBLE_SETTING.fullmatch(name)]:
         value = server_settings.pop(name)
         if not name.startswith("server.") or "observer" in value:
             draft.remark(host, f"{name}={value}: mesosctl has neither observers nor groups of servers")

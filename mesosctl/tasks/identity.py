@@ -24,8 +24,8 @@ from mesosctl.templates.filters import sh
 TITLE = "Identity"
 
 PATH = f"{STATE_DIR}/cluster"
-RESOURCE = "record of the cluster"
-SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER})
+RESOURCE_NAME = "record of the cluster"
+SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
 """The roles of the hosts that define a cluster. Two hosts belong to the same cluster if they use a common server."""
 
 
@@ -41,7 +41,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     print_record = f"printf '%s\\n' {' '.join(map(sh, _format_lines(record)))}"
     check = f'[ "$(cat {PATH})" = "$({print_record})" ]'
     apply = f"{print_record} >{PATH}.new && mv {PATH}.new {PATH}"
-    return [Command(name=RESOURCE, check=check, apply=apply)]
+    return [Command(name=RESOURCE_NAME, check=check, apply=apply)]
 
 
 def _format_lines(record: ClusterRecord) -> Iterator[str]:
@@ -61,7 +61,7 @@ def _format_lines(record: ClusterRecord) -> Iterator[str]:
 
 def make_reset_resource() -> Resource:
     """Return the resource that `reset` reverts in order to delete the record. It is never applied."""
-    return Command(name=RESOURCE, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
+    return Command(name=RESOURCE_NAME, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
 
 
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
@@ -72,7 +72,7 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     # `host.entry` is the name or address under which the inventory lists the host.
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
     # Only servers store which ids the ZooKeeper servers have been given.
-    zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
+    zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVER_ROLES else ZooKeeperIds()
 
     # `cluster.record` is another record, which the servers keep about the whole cluster. Its id is final only once a
     # server has stored it, so that it has a revision. Until then, the host keeps the id that it has.
@@ -103,7 +103,7 @@ def own_addresses(facts: Facts) -> set[str]:
 @once_per_cluster
 def servers(cluster: DeclaredCluster) -> tuple[Host, ...]:
     """Return the hosts that run ZooKeeper or a master."""
-    return tuple(host for host in cluster.hosts if host.roles & SERVERS)
+    return tuple(host for host in cluster.hosts if host.roles & SERVER_ROLES)
 
 
 @once_per_cluster

@@ -17,15 +17,18 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
-ZOOKEEPER_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
+ZOOKEEPER_PORT_SETTINGS = {
+    "secureClientPort": "ZooKeeper's TLS clients",
+    "metricsProvider.httpPort": "ZooKeeper's metrics",
+}
 """The settings of zoo.cfg that open a further port, each with a description of that port."""
 
 TASK_PORTS = "[31000-32000]"
 """The ports that an agent offers to tasks, unless its resources set others."""
 
-_MESOS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
+_MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 _MONITORING = frozenset({Role.MONITORING})
-_INGRESS = "mesos-ingress"
+_INGRESS_SERVICE = "mesos-ingress"
 
 
 @frozen()
@@ -66,7 +69,7 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
                     "the master",
                     path=path,
                     program="mesos-master",
-                    callers=_MESOS | _MONITORING,
+                    callers=_MESOS_ROLES | _MONITORING,
                     for_users=True,
                 ),
             )
@@ -99,8 +102,16 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
         case Role.INGRESS:
             ingress = cluster.settings(Ingress)
             return (
-                Port(ingress.http_port, "the ingress' HTTP", ("ingress", "http_port"), _INGRESS, for_users=True),
-                Port(ingress.https_port, "the ingress' HTTPS", ("ingress", "https_port"), _INGRESS, for_users=True),
+                Port(
+                    ingress.http_port, "the ingress' HTTP", ("ingress", "http_port"), _INGRESS_SERVICE, for_users=True
+                ),
+                Port(
+                    ingress.https_port,
+                    "the ingress' HTTPS",
+                    ("ingress", "https_port"),
+                    _INGRESS_SERVICE,
+                    for_users=True,
+                ),
             )
         case Role.NAMES:
             # The names service listens only on addresses of its own, which no other host can reach.
@@ -139,12 +150,12 @@ def _list_zookeeper_ports(cluster: DeclaredCluster) -> Iterator[Port]:
         return Port(number, what, path=("zookeeper", *key), program="zookeeper", callers=callers)
 
     zookeeper, peers = cluster.zookeeper, frozenset({Role.ZOOKEEPER})
-    yield port(zookeeper.client_port, "ZooKeeper's clients", "client_port", callers=_MESOS)
+    yield port(zookeeper.client_port, "ZooKeeper's clients", "client_port", callers=_MESOS_ROLES)
     yield port(zookeeper.peer_port, "ZooKeeper's peers", "peer_port", callers=peers)
     yield port(zookeeper.election_port, "ZooKeeper's election", "election_port", callers=peers)
     if zookeeper.admin_port is not None:
         yield port(zookeeper.admin_port, "ZooKeeper's admin server", "admin_port")
-    for name, what in ZOOKEEPER_SETTINGS.items():
+    for name, what in ZOOKEEPER_PORT_SETTINGS.items():
         if is_port(value := zookeeper.settings.get(name, "")):
             yield port(int(value), what, "settings", name)
 
@@ -155,7 +166,7 @@ def port_advice(service: str, key: str) -> str:
     For the ingress, the advice also suggests removing the role. `mesosctl init` adds that role by default, but a
     cluster works without it.
     """
-    if service == _INGRESS:
+    if service == _INGRESS_SERVICE:
         return f"stop that program, change {key}, or remove the role ingress from this host"
     return f"stop that program, or change {key}"
 
@@ -196,7 +207,9 @@ def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
     if not host.has(Role.INGRESS):
         return
     for first, last in cluster.settings(Ingress).ranges:
-        yield Port(first, "the service ports", ("ingress", "service_ports"), _INGRESS, for_users=True, last=last)
+        yield Port(
+            first, "the service ports", ("ingress", "service_ports"), _INGRESS_SERVICE, for_users=True, last=last
+        )
 
 
 def list_incoming_ports(cluster: Cluster, host: Host) -> list[Port]:

@@ -11,13 +11,13 @@ from paramiko.ssh_exception import IncompatiblePeer
 
 from mesosctl.support.frozen import frozen
 
-CURVE = "curve25519-sha256"
+CURVE25519_KEX = "curve25519-sha256"
 """The name of the Curve25519 key exchange in RFC 8731.
 
 Paramiko knows this exchange only by its older name, which hardened servers do not offer.
 """
-OLDER_CURVE = f"{CURVE}@libssh.org"
-CERTIFICATE = "-cert-v01@openssh.com"
+OLDER_CURVE25519_KEX = f"{CURVE25519_KEX}@libssh.org"
+CERTIFICATE_SUFFIX = "-cert-v01@openssh.com"
 """The suffix of the algorithm names and key types that stand for certificates."""
 
 
@@ -47,12 +47,12 @@ class NegotiatingTransport(Transport):
     It knows Curve25519's standard name, can prefer host certificates, and explains why a negotiation has failed.
     """
 
-    _kex_info = Transport._kex_info | {CURVE: Transport._kex_info[OLDER_CURVE]}  # type: ignore[attr-defined]
+    _kex_info = Transport._kex_info | {CURVE25519_KEX: Transport._kex_info[OLDER_CURVE25519_KEX]}  # type: ignore[attr-defined]
     # Paramiko's order of preference, with the standard name inserted before the older one.
     _preferred_kex = tuple(
         name
         for known in Transport._preferred_kex  # type: ignore[attr-defined]
-        for name in ((CURVE, known) if known == OLDER_CURVE else (known,))
+        for name in ((CURVE25519_KEX, known) if known == OLDER_CURVE25519_KEX else (known,))
     )
     certificates_first = False
     """Whether to ask for the host's certificate rather than its plain key."""
@@ -61,7 +61,7 @@ class NegotiatingTransport(Transport):
     def preferred_keys(self) -> tuple[str, ...]:
         """The host key algorithms. Those for certificates come first if `certificates_first` is set, and else last."""
         names = super().preferred_keys
-        return tuple(sorted(names, key=lambda name: name.endswith(CERTIFICATE) != self.certificates_first))
+        return tuple(sorted(names, key=lambda name: name.endswith(CERTIFICATE_SUFFIX) != self.certificates_first))
 
     def _parse_kex_init(self, message: Message) -> None:
         try:
@@ -84,7 +84,7 @@ class NegotiatingTransport(Transport):
         exchanges = [name for name in exchanges if not name.startswith(("ext-info-", "kex-strict-"))]
 
         kinds = (
-            ("KexAlgorithms", exchanges, self.preferred_kex, CURVE),
+            ("KexAlgorithms", exchanges, self.preferred_kex, CURVE25519_KEX),
             ("HostKeyAlgorithms", host_keys, self.preferred_keys, "ssh-ed25519"),
             ("Ciphers", ciphers, self.preferred_ciphers, "aes256-gcm@openssh.com"),
             ("MACs", macs, self.preferred_macs, "hmac-sha2-512-etm@openssh.com"),

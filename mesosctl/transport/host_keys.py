@@ -67,10 +67,10 @@ def parse_key(text: str, source: str) -> HostKey | None:
     return HostKey(fields[0], blob, source)
 
 
-SYSTEM = Path("/etc/ssh/ssh_known_hosts")
+SYSTEM_KNOWN_HOSTS = Path("/etc/ssh/ssh_known_hosts")
 INVENTORY = "the inventory"
 """The `HostKey.source` of keys that are pinned in the inventory."""
-CORRECT_PINNED_KEY = (
+PINNED_KEY_CHANGED_FIX = (
     "someone may be intercepting the connection, or the host was reinstalled: ask its owner, compare the fingerprint, "
     "then correct host_keys in the inventory"
 )
@@ -91,8 +91,8 @@ class TrustedKeys:
 
     def __init__(self, cluster_file: Path) -> None:
         self._read = functools.cache(_read_known_hosts)
-        self._cluster = self._read(cluster_file)
-        self._defaults = (Path("~/.ssh/known_hosts").expanduser(), SYSTEM)
+        self._cluster_known_hosts = self._read(cluster_file)
+        self._default_files = (Path("~/.ssh/known_hosts").expanduser(), SYSTEM_KNOWN_HOSTS)
 
     def look_up(self, endpoint: SshEndpoint) -> StoredKeys:
         """Return the trusted and the revoked keys of a server, found by its address and port or by its HostKeyAlias.
@@ -101,14 +101,14 @@ class TrustedKeys:
         source has a trusted key, the result has the CAs for the server instead.
         """
         location = (endpoint.address, endpoint.port)
-        keys, revoked = _find_keys(self._cluster, *location)
+        keys, revoked = _find_keys(self._cluster_known_hosts, *location)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
         # entry from the file, so that messages point to the file and not to the inventory.
         file_keys_by_blob = {key.blob: key for key in keys}
         keys = [file_keys_by_blob.get(key.blob, key) for key in pinned] or keys
 
-        known_hosts_files = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
+        known_hosts_files = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._default_files])]
         # The HostKeyAlias is looked up first, always with the default SSH port.
         locations = [(endpoint.host_key_alias, Ssh().port), location] if endpoint.host_key_alias else [location]
         for name, port in locations:
@@ -119,7 +119,7 @@ class TrustedKeys:
         if keys:
             return StoredKeys(keys, revoked)
 
-        readable_files = [known_hosts for known_hosts in (self._cluster, *known_hosts_files) if known_hosts]
+        readable_files = [known_hosts for known_hosts in (self._cluster_known_hosts, *known_hosts_files) if known_hosts]
         preferred_name, preferred_port = locations[0]
         authorities = [
             key
@@ -180,7 +180,7 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
             f"the host key of {where} has CHANGED: it presents {key.type} {key.fingerprint}, "
             f"but {known.source} has {known.type} {known.fingerprint}",
             host=endpoint.host,
-            fix=CORRECT_PINNED_KEY if known.source == INVENTORY else changed_host_keys.make_advice(endpoint.name),
+            fix=PINNED_KEY_CHANGED_FIX if known.source == INVENTORY else changed_host_keys.make_advice(endpoint.name),
         )
 
     certificate_remark = ""

@@ -28,7 +28,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError, certificate_ends, server_time
 
-_FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
+_FIREWALL_HINT = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
 
 _EXPIRED = 10
 """OpenSSL's X509_V_ERR_CERT_HAS_EXPIRED."""
@@ -36,7 +36,7 @@ _EXPIRED = 10
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 60.0
 """The time limit for each read of a response. It is long, because Marathon replies only once it has stored a change."""
-PORTS = {"http": 80, "https": 443}
+DEFAULT_PORTS = {"http": 80, "https": 443}
 
 Dial = Callable[[str, int], socket.socket]
 """A function that connects to a host and port. It raises OSError or TransportError."""
@@ -105,13 +105,13 @@ class HttpServer:
             ) from None
 
         # The URL needs a known scheme and a host. It may have a path, but no query or fragment.
-        if parts.scheme not in PORTS or not parts.hostname or parts.query or parts.fragment:
+        if parts.scheme not in DEFAULT_PORTS or not parts.hostname or parts.query or parts.fragment:
             raise UsageError(f"{url} is not a server's address", fix="use http://HOST:PORT or https://HOST:PORT")
         if "@" in parts.netloc:
             raise UsageError("a login in the address would be visible to other users", fix="pass the login with --user")
 
         self._host = parts.hostname
-        self._port = port or PORTS[parts.scheme]
+        self._port = port or DEFAULT_PORTS[parts.scheme]
         self._prefix = parts.path
         self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
@@ -287,7 +287,7 @@ class HttpServer:
             )
 
         if isinstance(error, TimeoutError):
-            return TransportError("timeout", "did not respond in time", host=self.name, fix=_FIREWALL)
+            return TransportError("timeout", "did not respond in time", host=self.name, fix=_FIREWALL_HINT)
         if isinstance(error, socket.gaierror):
             return TransportError("unresolvable", f"the name does not resolve ({error.strerror})", host=self.name)
         if isinstance(error, ConnectionRefusedError):
@@ -310,7 +310,7 @@ class HttpServer:
 
         # A rejection by firewalld arrives as "No route to host", or over IPv6 as "Permission denied".
         is_rejected = isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.EACCES)
-        hint = _FIREWALL if is_rejected else None
+        hint = _FIREWALL_HINT if is_rejected else None
         return TransportError("unreachable", f"cannot be reached ({_describe_error(error)})", host=self.name, fix=hint)
 
 

@@ -42,7 +42,7 @@ from paramiko.pkey import PublicBlob
 from mesosctl.model import NODE_KEY, Secret
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
-from mesosctl.transport.algorithms import CERTIFICATE
+from mesosctl.transport.algorithms import CERTIFICATE_SUFFIX
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
 from mesosctl.transport.own_login import format_own_login_advice, is_this_machine
@@ -51,26 +51,26 @@ from mesosctl.transport.session import SshProtocol
 from mesosctl.transport.ssh_config import NO_AGENT
 from mesosctl.transport.ssh_errors import explain_disconnect
 
-UNLOCK = "load the key with `ssh-add`, set ssh.passphrase (env:NAME or file:PATH), or run this on a terminal"
-GIVE_PASSWORD = (
+UNLOCK_KEY_FIX = "load the key with `ssh-add`, set ssh.passphrase (env:NAME or file:PATH), or run this on a terminal"
+GIVE_PASSWORD_FIX = (
     "to log in with a password, set ssh.password (env:NAME or file:PATH), or type it on a terminal (-k, --ask-password)"
 )
-OTHER_LOGIN = (
+CORRECT_LOGIN_FIX = (
     "correct ssh.user, ssh.key or ssh.password in the inventory. If they are right, sshd's log on the host says why: "
     "AllowUsers, a shell that does not exist …"
 )
-OTHER_USER = (
+CORRECT_ROOT_LOGIN_FIX = (
     "correct ssh.key or ssh.password in the inventory. If the host forbids root logins (PermitRootLogin), set ssh.user "
     "to another user, and ssh.sudo: true"
 )
-TOO_MANY_KEYS = "set ssh.key to the right key, because the server allows few attempts (MaxAuthTries)"
+TOO_MANY_KEYS_FIX = "set ssh.key to the right key, because the server allows few attempts (MaxAuthTries)"
 
 
-class LockedKey(Exception):
+class UnusableKey(Exception):
     """A key file cannot be read, parsed or decrypted."""
 
 
-class EncryptedKey(LockedKey):
+class EncryptedKey(UnusableKey):
     """A key file whose passphrase is missing or wrong."""
 
 
@@ -98,7 +98,7 @@ class SharedAgent(AgentSSH):
             connection.close()
             raise
         for key in self.get_keys():
-            if key.name.endswith(CERTIFICATE):
+            if key.name.endswith(CERTIFICATE_SUFFIX):
                 # Otherwise Paramiko sends the plain RSA key in place of the certificate.
                 key.inner_key = None  # type: ignore[attr-defined]
 
@@ -155,10 +155,10 @@ class Keyring:
         self._cluster_key = cluster_key
         self._may_use_node_key = may_use_node_key
         self._lock = threading.Lock()
-        self._files: dict[Path, PKey | LockedKey | None] = {}
+        self._files: dict[Path, PKey | UnusableKey | None] = {}
         self._encrypted: set[Path] = set()
         self._agents: dict[str, SharedAgent | None] = {}
-        self._favourite = b""
+        self._last_accepted_key = b""
         """The public key that a host has most recently accepted."""
         self._prompts = current_prompts()
 
@@ -174,13 +174,13 @@ class Keyring:
                     self._files[identity.path] = _read_key(
                         identity.path, typed_passphrase or get_secret_value(identity.passphrase)
                     )
-                except LockedKey as error:
+                except UnusableKey as error:
                     self._files[identity.path] = error
                     if isinstance(error, EncryptedKey):
                         self._encrypted.add(identity.path)
             key = self._files[identity.path]
 
-        if isinstance(key, LockedKey):
+        if isinstance(key, UnusableKey):
             raise key
         return key
 
@@ -195,10 +195,10 @@ class Keyring:
     def unlock(self, path: Path, passphrase: str) -> bool:
         """Decrypt a key file, and return whether the passphrase was right."""
         with self._lock:
-            if isinstance(self._files[path], LockedKey):
+            if isinstance(self._files[path], UnusableKey):
                 try:
                     self._files[path] = _read_key(path, passphrase)
-                except LockedKey:
+                except UnusableKey:
                     return False
         return True
 
@@ -222,7 +222,7 @@ class Keyring:
             if candidate.key.asbytes() not in excluded_keys
         ]
         # The most recently accepted key sorts first.
-        for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
+        for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._last_accepted_key):
             yield from _pair_with_certificates(candidate, certificates)
 
         if self._may_use_node_key and endpoint.user == "root":
@@ -230,7 +230,7 @@ class Keyring:
 
     def remember_accepted_key(self, key: PKey) -> None:
         """Remember that a host has accepted this key, so that other hosts are offered it early."""
-        self._favourite = key.asbytes()
+        self._last_accepted_key = key.asbytes()
 
     def close(self) -> None:
         with self._lock:
@@ -252,7 +252,7 @@ class Keyring:
 
             try:
                 key = self.load(identity)
-            except LockedKey as error:
+            except UnusableKey as error:
                 problems.append(str(error))
                 continue
             if key is None:
@@ -267,7 +267,7 @@ class Keyring:
         for path in (self._cluster_key, *_list_default_key_paths()):
             try:
                 loaded = self.load(SshIdentity(path, None if path == self._cluster_key else endpoint.passphrase))
-            except LockedKey as error:
+            except UnusableKey as error:
                 problems.append(str(error))
                 continue
             if loaded is not None:
@@ -278,7 +278,7 @@ class Keyring:
         path = Path("~", NODE_KEY).expanduser()
         try:
             key = self.load(SshIdentity(path))
-        except LockedKey:
+        except UnusableKey:
             return []
         return [Candidate(f"key {path}", key)] if key else []
 
@@ -308,7 +308,7 @@ class Keyring:
         return keys
 
 
-class OneKey(Keyring):
+class SingleKeyKeyring(Keyring):
     """A keyring that offers hosts only the key in one file. Bastions are still offered every key."""
 
     def __init__(self, cluster_key: Path, key: Path) -> None:
@@ -322,7 +322,7 @@ class OneKey(Keyring):
             yield Candidate(f"key {self._key}", key)
 
 
-class WithoutClusterKey(Keyring):
+class KeyringWithoutClusterKey(Keyring):
     """A keyring that never offers hosts the cluster's key, even if it is in the agent or configured for the host.
 
     Bastions are still offered every key.
@@ -331,7 +331,7 @@ class WithoutClusterKey(Keyring):
     def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         try:
             refused_key = self.load(SshIdentity(self._cluster_key))
-        except LockedKey:
+        except UnusableKey:
             refused_key = None
         for candidate in super().iter_candidates(endpoint, problems):
             if endpoint.bastion or refused_key is None or candidate.key.asbytes() != refused_key.asbytes():
@@ -409,7 +409,7 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except FileNotFoundError:
         return None
     except OSError as error:
-        raise LockedKey(f"key {path} cannot be read ({error.strerror})") from None
+        raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
         # If a passphrase was given, this error means that the key is not encrypted. The passphrase is for another key.
         if passphrase:
@@ -418,7 +418,7 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except (SSHException, ValueError, UnsupportedAlgorithm):
         if passphrase:
             raise EncryptedKey(f"key {path}: the passphrase is wrong") from None
-        raise LockedKey(f"key {path}: it is not a usable private key") from None
+        raise UnusableKey(f"key {path}: it is not a usable private key") from None
 
 
 @dataclass
@@ -552,13 +552,13 @@ class SshLogin:
         encrypted_keys = self.keyring.list_encrypted_keys(self.endpoint) if may_accept_keys else []
         is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
 
-        fixes = [UNLOCK] if encrypted_keys else []
+        fixes = [UNLOCK_KEY_FIX] if encrypted_keys else []
         if is_cut_short and not self.endpoint.identities:
-            fixes.append(TOO_MANY_KEYS)
+            fixes.append(TOO_MANY_KEYS_FIX)
         if history.takes_password and "password" not in history.tried and not self.endpoint.bastion:
-            fixes.append(GIVE_PASSWORD)
+            fixes.append(GIVE_PASSWORD_FIX)
         if history.tried or not fixes:
-            fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
+            fixes.append(CORRECT_ROOT_LOGIN_FIX if self.endpoint.user == "root" else CORRECT_LOGIN_FIX)
         fix = "; or ".join(fixes)
         if not encrypted_keys and is_this_machine(self.endpoint, transport.host_key):
             fix = f"{format_own_login_advice(self.endpoint)}\notherwise, {fix}"

@@ -17,7 +17,7 @@ from paramiko import PKey
 
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint
 
-HOST_KEYS = Path("/etc/ssh")
+HOST_KEY_FOLDER = Path("/etc/ssh")
 
 
 def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
@@ -31,7 +31,7 @@ def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
 
     try:
         is_own_account = pwd.getpwnam(endpoint.user).pw_uid == os.getuid()
-        own_keys = [path.read_text(errors="replace") for path in HOST_KEYS.glob("ssh_host_*_key.pub")]
+        own_keys = [path.read_text(errors="replace") for path in HOST_KEY_FOLDER.glob("ssh_host_*_key.pub")]
     except (KeyError, OSError):
         return False
 

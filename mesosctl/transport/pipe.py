@@ -36,7 +36,7 @@ class Pipe:
         """
         self._session = session
         self._arrived = arrived
-        self._watched = translate_errors
+        self._translate_errors = translate_errors
 
     @property
     def errors(self) -> str:
@@ -45,7 +45,7 @@ class Pipe:
 
     def read(self) -> bytes:
         """Wait for the next piece of output and return it. Return b"" once the script has ended."""
-        with self._watched():
+        with self._translate_errors():
             self._session.reset_silence_timer()
             while not self._arrived and self._session.wait():
                 pass
@@ -56,12 +56,12 @@ class Pipe:
     def rest(self) -> Iterator[bytes]:
         """Yield all further output, in constant memory."""
         session, arrived = self._session, self._arrived
-        with self._watched():
+        with self._translate_errors():
             session.reset_silence_timer()
             while session.wait():
                 if sum(map(len, arrived)) < BATCH:
                     time.sleep(BATCH_SECONDS)
-                    session.pump()  # read what has arrived meanwhile
+                    session.read_available_output()  # read what has arrived meanwhile
                 while arrived:
                     yield arrived.popleft()
                 # The time that the caller spent on the output must not count as silence of the server.
@@ -73,15 +73,15 @@ class Pipe:
 
     def finish(self) -> int:
         """Wait for the script to end, and return its exit status, or -1 if it was killed."""
-        with self._watched():
+        with self._translate_errors():
             return self._session.finish()
 
     def write(self, data: bytes) -> None:
         """Send data to the script's standard input. The data is dropped if the script has ended."""
-        with self._watched():
+        with self._translate_errors():
             # The reading thread takes the script's output, so `send` must not.
             self._session.send(data, has_reader=True)
 
     def end_input(self) -> None:
-        with self._watched():
+        with self._translate_errors():
             self._session.end_input()

@@ -17,7 +17,7 @@ from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question
 
 Opened = TypeVar("Opened")
 
-TYPED_PASSWORD = (
+TYPED_PASSWORD_FIX = (
     "check the user and the password, and run this again. A host with a password of its own needs ssh.password in "
     "its settings"
 )
@@ -96,4 +96,4 @@ def log_in(
             message = f"the typed password of {endpoint.user} was not tried here, because another host rejected it"
 
     root_hint = ". sshd refuses root's password unless PermitRootLogin is yes" if endpoint.user == "root" else ""
-    raise LoginRefused("authentication", message, host=endpoint.host, fix=TYPED_PASSWORD + root_hint)
+    raise LoginRefused("authentication", message, host=endpoint.host, fix=TYPED_PASSWORD_FIX + root_hint)

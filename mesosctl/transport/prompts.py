@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from enum import Enum, auto
 from typing import NamedTuple
 
-ATTEMPTS = 3
+MAX_ATTEMPTS = 3
 """The most answers that are tried for one question, on all hosts together."""
 
 IsInterrupted = Callable[[], bool]
@@ -138,7 +138,7 @@ def _try_new_answers(answers: _Answers, host: str, works: Callable[[str], bool],
     The caller holds `answers.turn`, so no other host tries at the same time.
     """
     rejected = ""
-    while answers.attempts < ATTEMPTS:
+    while answers.attempts < MAX_ATTEMPTS:
         answer = answers.untried or ask("That was not accepted.\n" if rejected else "")
         if not answer:
             break

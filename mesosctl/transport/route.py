@@ -25,9 +25,9 @@ from mesosctl.transport.prompts import current_prompts
 if TYPE_CHECKING:
     from mesosctl.transport.tunnel import Forwarder
 
-OWN_HOST_KEYS = Path("/etc/ssh")
+OWN_HOST_KEY_FOLDER = Path("/etc/ssh")
 SSH_PORT = 22
-_ANSWERABLE = ("authentication", "passphrase")
+_CAUSES_FIXED_BY_PROMPT = ("authentication", "passphrase")
 """The values of `TransportError.cause` for which a typed password or passphrase may help."""
 
 
@@ -99,7 +99,7 @@ class Routes:
         if not server:
             return Way.TUNNEL_FIRST
         ssh_address, _ssh_port = server
-        return Way.DIRECT if _is_same_place(ssh_address, host.address) else Way.TUNNEL_FIRST
+        return Way.DIRECT if _is_same_address(ssh_address, host.address) else Way.TUNNEL_FIRST
 
     def _dial_either_way(self, address: str, port: int) -> socket.socket:
         """Connect through a tunnel if that works without a prompt, and otherwise directly.
@@ -114,7 +114,7 @@ class Routes:
         try:
             connection = dial_directly(address, port)
         except OSError as error:
-            if tunnel_error.cause in _ANSWERABLE and current_prompts().terminal:
+            if tunnel_error.cause in _CAUSES_FIXED_BY_PROMPT and current_prompts().terminal:
                 self._way_after_failed_tunnel = Way.TUNNEL
                 return self._get_forwarder(may_ask=True).dial(address, port)
             message = (
@@ -171,7 +171,7 @@ class Routes:
         return port == SSH_PORT or not _read_own_host_keys().isdisjoint(map(_without_comment, host.host_keys))
 
 
-def _is_same_place(first: str, second: str) -> bool:
+def _is_same_address(first: str, second: str) -> bool:
     """Return whether two names or addresses are equal, or resolve to a common address."""
     return first.lower() == second.lower() or not _resolve_addresses(first).isdisjoint(_resolve_addresses(second))
 
@@ -186,7 +186,7 @@ def _resolve_addresses(name: str) -> set[str]:
 
 def _read_own_host_keys() -> set[str]:
     try:
-        return {_without_comment(path.read_text()) for path in OWN_HOST_KEYS.glob("ssh_host_*_key.pub")}
+        return {_without_comment(path.read_text()) for path in OWN_HOST_KEY_FOLDER.glob("ssh_host_*_key.pub")}
     except OSError:
         return set()
 

@@ -24,7 +24,7 @@ from paramiko.common import MSG_USERAUTH_FAILURE, cMSG_CHANNEL_CLOSE, cMSG_CHANN
 from paramiko.packet import Packetizer
 
 from mesosctl.transport.algorithms import NegotiatingTransport
-from mesosctl.transport.sockets import STALL, BufferedSocket, Stream
+from mesosctl.transport.sockets import STALL_SECONDS, BufferedSocket, Stream
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
@@ -33,7 +33,7 @@ RSA_SIGNATURES = ("rsa-sha2-512", "rsa-sha2-256")
 """Signature algorithms of ssh-rsa keys, without SHA-1."""
 
 
-class QuietPacketizer(Packetizer):
+class TimerlessPacketizer(Packetizer):
     """A Paramiko packetizer without a timer thread for the handshake.
 
     `BufferedSocket` enforces that time limit instead.
@@ -58,7 +58,7 @@ class QuietPacketizer(Packetizer):
     def complete_handshake(self) -> None: ...
 
 
-class Outlet:
+class ClosedChannelGuard:
     """A proxy for a channel's transport that drops everything the channel sends after it has been closed.
 
     Without it, Paramiko may send another thread's data after the close message. sshd then ends the whole connection
@@ -90,10 +90,10 @@ class SshProtocol(NegotiatingTransport):
         types of the host keys that are stored for this server, which are negotiated first.
         """
         self.wire = BufferedSocket(stream, patience)
-        super().__init__(self.wire, packetizer_class=QuietPacketizer)  # type: ignore[arg-type]
+        super().__init__(self.wire, packetizer_class=TimerlessPacketizer)  # type: ignore[arg-type]
         self.banner_timeout = patience * 2
         self.auth_timeout = patience * 3
-        self.channel_timeout = STALL
+        self.channel_timeout = STALL_SECONDS
         self._order_algorithms(key_types)
         self.farewell = ""
         """The reason that the server gave for disconnecting, if it gave one."""
@@ -108,7 +108,7 @@ class SshProtocol(NegotiatingTransport):
     @property
     def login_methods(self) -> tuple[str, ...]:
         """The methods by which the login can continue; empty until the server has refused an attempt."""
-        assert isinstance(self.packetizer, QuietPacketizer)
+        assert isinstance(self.packetizer, TimerlessPacketizer)
         return tuple(filter(None, self.packetizer.login_methods))
 
     def _order_algorithms(self, key_types: list[str]) -> None:
@@ -133,7 +133,7 @@ class SshProtocol(NegotiatingTransport):
 
     def open_channel(self, *args: Any, **options: Any) -> Channel:
         channel: Any = super().open_channel(*args, **options)
-        channel.transport = Outlet(self)
+        channel.transport = ClosedChannelGuard(self)
         return channel  # type: ignore[no-any-return]
 
     def execute(self, channel: Channel, command: str) -> None:
@@ -155,19 +155,19 @@ class SshProtocol(NegotiatingTransport):
         self._send_user_message(request)  # type: ignore[attr-defined]
 
 
-CHUNK = 32768
+CHUNK_BYTES = 32768
 BULK_WINDOW = 2**22
 """The bytes that the host may send ahead in a download. No session buffers more than this."""
 BULK_PACKET = 2**17
-PING = 15.0
+PING_AFTER_SECONDS = 15.0
 """The seconds of silence after which the server is pinged."""
-SLICE = 0.5
+CHECK_INTERVAL_SECONDS = 0.5
 """The seconds between checks of the time limits while nothing arrives."""
-AFTER_EXIT = 1.0
+WAIT_AFTER_EXIT_SECONDS = 1.0
 """The seconds to wait for more output after a program has exited. A daemon that it started may keep the stream open."""
-SEND_SLICE = 0.25
+SEND_TIMEOUT_SECONDS = 0.25
 """The seconds for which sending may block before the outputs are read again."""
-ERRORS_KEPT = 4096
+MAX_ERROR_BYTES = 4096
 
 
 class DeadlineExceeded(Exception):
@@ -216,20 +216,20 @@ class CommandSession:
         self.deadline = deadline
         self._protocol = protocol
         self._errors = b""
-        self._changed = threading.Event()
-        self._resumed = 0.0
+        self._output_arrived = threading.Event()
+        self._silence_timer_reset_at = 0.0
 
         try:
             with _translate_connection_errors():
-                self._channel: Channel = self._open_channel(self._limit_wait(STALL))
+                self._channel: Channel = self._open_channel(self._limit_wait(STALL_SECONDS))
         except ConnectionLost:
             if time.monotonic() >= deadline:
                 raise DeadlineExceeded from None
             raise
 
-        self._channel.in_buffer.set_event(self._changed)
-        self._channel.in_stderr_buffer.set_event(self._changed)
-        self._channel.settimeout(SEND_SLICE)
+        self._channel.in_buffer.set_event(self._output_arrived)
+        self._channel.in_stderr_buffer.set_event(self._output_arrived)
+        self._channel.settimeout(SEND_TIMEOUT_SECONDS)
         with _translate_connection_errors():
             protocol.execute(self._channel, command)
 
@@ -260,7 +260,7 @@ class CommandSession:
 
         Call this when the server had to wait for us, and so had nothing to send.
         """
-        self._resumed = time.monotonic()
+        self._silence_timer_reset_at = time.monotonic()
 
     def send(self, data: bytes, *, has_reader: bool = False) -> bool:
         """Write all of `data` to the command's standard input. Return False if the command has stopped reading.
@@ -275,7 +275,7 @@ class CommandSession:
 
             try:
                 with _translate_connection_errors():
-                    sent = self._send(bytes(view[:CHUNK]))
+                    sent = self._send(bytes(view[:CHUNK_BYTES]))
             except ConnectionLost:
                 # If the connection still works, then only this channel was closed.
                 if self._protocol.is_active():
@@ -285,7 +285,7 @@ class CommandSession:
             # The command may be blocked on writing its output. It reads more input only after that output has been
             # taken.
             if sent == 0 and not has_reader:
-                self.pump()
+                self.read_available_output()
                 self._check_alive()
             view = view[sent:]
         return True
@@ -302,7 +302,7 @@ class CommandSession:
             with _translate_connection_errors():
                 self._channel.shutdown_write()
 
-    def pump(self) -> None:
+    def read_available_output(self) -> None:
         """Read what is available now from both output streams.
 
         Output that arrives in the meantime is left for the next call, which bounds the memory used.
@@ -314,31 +314,31 @@ class CommandSession:
             self.on_output(data)
         while channel.recv_stderr_ready():
             with _translate_connection_errors():
-                data = channel.recv_stderr(CHUNK)
-            self._errors = (self._errors + data)[-ERRORS_KEPT:]
+                data = channel.recv_stderr(CHUNK_BYTES)
+            self._errors = (self._errors + data)[-MAX_ERROR_BYTES:]
 
     def wait(self) -> bool:
         """Wait for more output and read it. Return False if no more will come."""
         channel = self._channel
         silence_after_exit = 0.0
-        while not self._changed.wait(self._limit_wait(SLICE)):
+        while not self._output_arrived.wait(self._limit_wait(CHECK_INTERVAL_SECONDS)):
             self._check_alive()
             if channel.exit_status_ready() and not self._is_bulk:
-                if silence_after_exit >= AFTER_EXIT:
+                if silence_after_exit >= WAIT_AFTER_EXIT_SECONDS:
                     return False
-                silence_after_exit += SLICE
+                silence_after_exit += CHECK_INTERVAL_SECONDS
 
         ended = channel.eof_received or channel.closed
-        self.pump()
+        self.read_available_output()
         return not ended
 
     def finish(self) -> int:
         """Read all output and wait for the command to end. Return its exit status, or -1 if there is none."""
         while self.wait():
             pass
-        while not self._channel.status_event.wait(self._limit_wait(SLICE)):
+        while not self._channel.status_event.wait(self._limit_wait(CHECK_INTERVAL_SECONDS)):
             self._check_alive()
-        self.pump()
+        self.read_available_output()
 
         # sshd sends the exit status ahead of buffered output, so only the end of the stream proves that nothing is
         # missing.
@@ -346,7 +346,7 @@ class CommandSession:
             raise ConnectionLost("the host closed it")
         if self._channel.exit_status == -1:
             # Paramiko closes the channels of a broken connection a moment before it reports the break.
-            self._protocol.join(SLICE)
+            self._protocol.join(CHECK_INTERVAL_SECONDS)
             if not self._protocol.is_active():
                 raise ConnectionLost("the host closed it")
         return self._channel.exit_status
@@ -369,10 +369,10 @@ class CommandSession:
         if now >= self.deadline:
             raise DeadlineExceeded
         last_received_at = self._protocol.wire.heard
-        silence = now - max(last_received_at, self._resumed)
-        if silence > STALL:
-            raise ConnectionLost(f"it sent nothing for {STALL:g} s")
-        if silence > PING:
+        silence = now - max(last_received_at, self._silence_timer_reset_at)
+        if silence > STALL_SECONDS:
+            raise ConnectionLost(f"it sent nothing for {STALL_SECONDS:g} s")
+        if silence > PING_AFTER_SECONDS:
             with _translate_connection_errors():
                 self._protocol.ping()
 
@@ -382,19 +382,19 @@ class LineSplitter:
 
     def __init__(self, on_line: Callable[[str], None]) -> None:
         self._on_line = on_line
-        self._rest: list[bytes] = []
+        self._unfinished_line: list[bytes] = []
 
     def feed(self, data: bytes) -> None:
-        self._rest.append(data)
+        self._unfinished_line.append(data)
         if b"\n" not in data:
             return
-        *lines, rest = b"".join(self._rest).split(b"\n")
-        self._rest = [rest] if rest else []
+        *lines, rest = b"".join(self._unfinished_line).split(b"\n")
+        self._unfinished_line = [rest] if rest else []
         for line in lines:
             self._on_line(line.decode("utf-8", "replace"))
 
     def end(self) -> None:
         """Pass on the last line, if it did not end with a newline."""
-        rest, self._rest = b"".join(self._rest), []
+        rest, self._unfinished_line = b"".join(self._unfinished_line), []
         if rest:
             self._on_line(rest.decode("utf-8", "replace"))

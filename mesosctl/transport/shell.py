@@ -19,21 +19,21 @@ from collections.abc import Callable
 from mesosctl.transport.session import CommandSession, DeadlineExceeded, LineSplitter
 from mesosctl.transport.sudo import Greeting
 
-ONE_PROGRAM = "exec sh -s"
+SINGLE_PROGRAM_COMMAND = "exec sh -s"
 """The command of a session that runs a single program, which lasts until the end of the input."""
-PROGRAMS = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
+PROGRAM_LOOP_COMMAND = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
 """The command of a reusable session.
 
 It reads a marker line before each program, and echoes that line when the program has succeeded.
 """
-GREETING = 10.0
+START_TIMEOUT_SECONDS = 10.0
 """The seconds to wait for a program to start, before the session's input is closed.
 
 sshd may have run a forced command instead of our shell, and that command may be waiting for the end of its input.
 """
 
 
-def ends_itself(program: str) -> bool:
+def ends_with_exit(program: str) -> bool:
     """Return whether a program ends with `exit`, so that its input can stay open for the next program."""
     return program.endswith("; exit\n")
 
@@ -63,9 +63,9 @@ class ProgramRun:
         return self._greeting.over
 
     @property
-    def words(self) -> str:
+    def output_before_start(self) -> str:
         """What the host printed before the program began. It may explain why the program never did."""
-        return self._greeting.words
+        return self._greeting.output_before_marker
 
     def run_in(self, session: CommandSession) -> int:
         """Run the program, and return its exit status, or -1 if there is none.
@@ -80,7 +80,7 @@ class ProgramRun:
             self._program, self._on_line = "", lambda line: None
 
     def _run_in(self, session: CommandSession) -> int:
-        reuses_session = ends_itself(self._program)
+        reuses_session = ends_with_exit(self._program)
         marker = f"{self._marker}\n" if reuses_session else ""
         session.send(f"{marker}{self._greeting.command}\n{self._program}".encode())
 
@@ -100,7 +100,7 @@ class ProgramRun:
     def _wait_for_start(self, session: CommandSession) -> bool:
         """Wait up to `START_TIMEOUT_SECONDS` for the program to begin, and return whether it has."""
         original_deadline = session.deadline
-        session.deadline = min(original_deadline, time.monotonic() + GREETING)
+        session.deadline = min(original_deadline, time.monotonic() + START_TIMEOUT_SECONDS)
         try:
             while not self.has_begun and session.wait():
                 pass

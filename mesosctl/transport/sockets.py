@@ -25,13 +25,13 @@ from paramiko import SSHException
 
 from mesosctl.transport import TransportError
 
-CHUNK = 65536
+READ_BYTES = 65536
 """Bytes asked of the kernel in one read."""
-TICK = 60.0
+IDLE_WAKEUP_SECONDS = 60.0
 """Seconds after which an idle reader wakes up once."""
-STALL = 60.0
+STALL_SECONDS = 60.0
 """Seconds after which a peer that takes no data, or does not answer at all, counts as lost."""
-FILES = 65536
+OPEN_FILES_LIMIT = 65536
 """The limit of open files that this process asks for, as far as the system allows."""
 QUICKACK: int = getattr(socket, "TCP_QUICKACK", 0)
 """The socket option that turns off delayed acknowledgements. It exists only on Linux, and is 0 elsewhere."""
@@ -64,7 +64,7 @@ class BufferedSocket:
         self._stream = stream
         self._socket = stream if isinstance(stream, socket.socket) else None
         self._tcp = self._socket if self._socket and self._socket.family != socket.AF_UNIX else None
-        self._patience: float | None = patience
+        self._login_timeout: float | None = patience
         self._buffer = b""
         self._offset = 0
         self._closed = False
@@ -76,8 +76,8 @@ class BufferedSocket:
 
     def lift_login_timeout(self) -> None:
         """Stop treating silence as an error, because the login is complete."""
-        self._patience = None
-        self._stream.settimeout(TICK)
+        self._login_timeout = None
+        self._stream.settimeout(IDLE_WAKEUP_SECONDS)
 
     def recv(self, size: int) -> bytes:
         if not self._buffer:
@@ -91,9 +91,9 @@ class BufferedSocket:
 
     def _fill_buffer(self) -> None:
         try:
-            self._buffer = self._stream.recv(CHUNK)
+            self._buffer = self._stream.recv(READ_BYTES)
         except TimeoutError:
-            if self._patience is None:
+            if self._login_timeout is None:
                 raise
             self.gave_up = True
             raise SilentPeer(errno.ETIMEDOUT, "no answer") from None
@@ -110,7 +110,7 @@ class BufferedSocket:
             try:
                 return self._stream.send(data)
             except TimeoutError:
-                if self._closed or time.monotonic() - started >= STALL:
+                if self._closed or time.monotonic() - started >= STALL_SECONDS:
                     raise ConnectionResetError(errno.ETIMEDOUT, "the other side is not accepting data") from None
 
     def close(self) -> None:
@@ -148,7 +148,7 @@ class Connector:
         # A connection per host stays open for the whole command, and the usual limit is 1,024 files.
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         with contextlib.suppress(ValueError, OSError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, FILES)), hard))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES_LIMIT)), hard))
         self._stopped = threading.Event()
 
     def stop(self) -> None:
@@ -252,7 +252,7 @@ def _set_tcp_options(sock: socket.socket) -> None:
         ("TCP_KEEPIDLE", 15),
         ("TCP_KEEPINTVL", 15),
         ("TCP_KEEPCNT", 3),
-        ("TCP_USER_TIMEOUT", int(STALL * 1000)),
+        ("TCP_USER_TIMEOUT", int(STALL_SECONDS * 1000)),
     ):
         if hasattr(socket, option):
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, option), value)
@@ -285,10 +285,10 @@ def _make_connect_error(host: str, address: str, port: int, timeout: float, erro
     )
 
 
-KEPT = 4096
+MAX_ERROR_BYTES = 4096
 """The bytes that are kept of a ProxyCommand's standard error."""
 
-UNINTERRUPTED = 'trap "" INT; exec "$0" -c "$1"'
+RUN_IGNORING_SIGINT = 'trap "" INT; exec "$0" -c "$1"'
 """Runs a ProxyCommand with SIGINT ignored. Ctrl-C would otherwise kill it before its connection is closed in order."""
 
 
@@ -302,7 +302,7 @@ class ProxyCommandSocket(socket.socket):
             shell = os.environ.get("SHELL") or "/bin/sh"
             try:
                 self._process = subprocess.Popen(
-                    ["sh", "-c", UNINTERRUPTED, shell, f"exec {command}"],
+                    ["sh", "-c", RUN_IGNORING_SIGINT, shell, f"exec {command}"],
                     stdin=theirs.fileno(),
                     stdout=theirs.fileno(),
                     stderr=subprocess.PIPE,
@@ -331,7 +331,7 @@ class ProxyCommandSocket(socket.socket):
         """Keep the end of the program's standard error, and signal when the program has exited."""
         assert self._process.stderr is not None
         with self._process.stderr as errors:
-            while data := os.read(errors.fileno(), KEPT):
-                self._errors = (self._errors + data)[-KEPT:]
+            while data := os.read(errors.fileno(), MAX_ERROR_BYTES):
+                self._errors = (self._errors + data)[-MAX_ERROR_BYTES:]
         self._process.wait()
         self._ended.set()

@@ -36,29 +36,36 @@ from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
 from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, verify_host_key
-from mesosctl.transport.login import Keyring, LoginHistory, LoginRefused, OneKey, SshLogin, WithoutClusterKey
+from mesosctl.transport.login import (
+    Keyring,
+    KeyringWithoutClusterKey,
+    LoginHistory,
+    LoginRefused,
+    SingleKeyKeyring,
+    SshLogin,
+)
 from mesosctl.transport.pipe import Pipe
 from mesosctl.transport.prompted_login import log_in
 from mesosctl.transport.prompts import current_prompts
 from mesosctl.transport.session import (
-    CHUNK,
+    CHUNK_BYTES,
     CommandSession,
     ConnectionLost,
     DeadlineExceeded,
     SessionRefused,
     SshProtocol,
 )
-from mesosctl.transport.shell import ONE_PROGRAM, PROGRAMS, ProgramRun, ends_itself
+from mesosctl.transport.shell import PROGRAM_LOOP_COMMAND, SINGLE_PROGRAM_COMMAND, ProgramRun, ends_with_exit
 from mesosctl.transport.sockets import BufferedSocket, Connector, ProxyCommandSocket, Stream
 from mesosctl.transport.ssh_errors import explain_connection_error, explain_unstarted_program
-from mesosctl.transport.sudo import Greeting, Root, make_put_script
+from mesosctl.transport.sudo import Greeting, RootLauncher, make_put_script
 
 HostKeyCheck = Callable[[SshEndpoint, StoredKeys, HostKey], None]
 """A function that compares a server's key with the stored ones, and raises TransportError to reject it."""
 
 SESSION_RETRY_DELAYS = (0.01, 0.03, 0.1, 0.3)
 """The seconds to wait after each refused attempt to open a session. After the last, a new connection is made."""
-NO_ALIASES = SSHConfig()
+EMPTY_SSH_CONFIG = SSHConfig()
 """Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
 
 
@@ -68,11 +75,11 @@ class SshTransport:
     def __init__(self, cluster: DeclaredCluster) -> None:
         state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
-        self._trusted = TrustedKeys(state.known_hosts)
+        self._trusted_host_keys = TrustedKeys(state.known_hosts)
         self._keyring = Keyring(state.operator_key, may_use_node_key=not cluster.hardening.restrict_node_key)
-        self._dialler = Connector()
+        self._connector = Connector()
         self._lock = threading.Lock()
-        self._wires: set[BufferedSocket] = set()
+        self._open_sockets: set[BufferedSocket] = set()
         self._bastions: dict[tuple[Any, ...], Future[FabricConnection]] = {}
         self.prompts = current_prompts()
         self.interrupted = False
@@ -95,15 +102,15 @@ class SshTransport:
         def report_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
             on_key(endpoint, stored, key)
             if not endpoint.bastion:
-                raise KeyShown
+                raise HostKeyReceived
 
-        with suppress(KeyShown):
+        with suppress(HostKeyReceived):
             self.release(self._open_connection(self._endpoints.resolve(host), report_key))
 
     def interrupt(self) -> None:
         """Make every blocked `connect`, `run` and `put` raise TransportError with the cause `interrupted`."""
         self.interrupted = True
-        self._dialler.stop()
+        self._connector.stop()
         self._close_all_sockets()
 
     def close(self) -> None:
@@ -116,12 +123,12 @@ class SshTransport:
         protocol = connection.client.get_transport()
         if protocol is not None:
             with self._lock:
-                self._wires.discard(protocol.wire)
+                self._open_sockets.discard(protocol.wire)
         connection.client.close()
 
     def _close_all_sockets(self) -> None:
         with self._lock:
-            sockets, self._wires = self._wires, set()
+            sockets, self._open_sockets = self._open_sockets, set()
         for open_socket in sockets:
             open_socket.close()
 
@@ -159,7 +166,7 @@ class SshTransport:
 
         `check_key` decides whether the server's host key is trusted. Failures are raised as TransportError.
         """
-        stored = self._trusted.look_up(endpoint)
+        stored = self._trusted_host_keys.look_up(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
 
         proxy_socket: ProxyCommandSocket | None = None
@@ -169,7 +176,7 @@ class SshTransport:
         elif endpoint.proxy_command:
             options["sock"] = proxy_socket = _start_proxy_command(endpoint, endpoint.proxy_command)
         else:
-            options["sock"] = self._dialler.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
+            options["sock"] = self._connector.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
         # Paramiko calls this to create its transport. `protocol.wire` is the socket, which `interrupt` must be able to
         # close.
@@ -177,7 +184,7 @@ class SshTransport:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
             protocol.certificates_first = bool(stored.authorities)
             with self._lock:
-                self._wires.add(protocol.wire)
+                self._open_sockets.add(protocol.wire)
             if self.interrupted:
                 protocol.wire.close()
             return protocol
@@ -188,10 +195,12 @@ class SshTransport:
             port=endpoint.port,
             gateway=gateway,
             gateway_timeout=endpoint.timeout,
-            config=FabricConfig(lazy=True, ssh_config=NO_ALIASES),
+            config=FabricConfig(lazy=True, ssh_config=EMPTY_SSH_CONFIG),
             connect_kwargs={"transport_factory": make_protocol, **options},
         )
-        connection.client.set_missing_host_key_policy(Verify(lambda key: check_key(endpoint, stored, key)))
+        connection.client.set_missing_host_key_policy(
+            CallbackHostKeyPolicy(lambda key: check_key(endpoint, stored, key))
+        )
 
         try:
             connection.open()
@@ -201,7 +210,7 @@ class SshTransport:
             if self.interrupted:
                 raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
             # Ctrl-C and our own exceptions need no explanation.
-            if not isinstance(error, Exception) or isinstance(error, TransportError | KeyShown):
+            if not isinstance(error, Exception) or isinstance(error, TransportError | HostKeyReceived):
                 raise
             if proxy_socket and (proxy_errors := proxy_socket.wait_for_errors(timeout=1.0)) is not None:
                 raise _make_proxy_command_error(endpoint, proxy_errors) from None
@@ -276,11 +285,11 @@ class BastionError(TransportError):
     """The connection to a bastion has failed, so every host behind it would fail in the same way."""
 
 
-class KeyShown(Exception):
+class HostKeyReceived(Exception):
     """Raised to end the connection once the server's key is known."""
 
 
-class Verify(MissingHostKeyPolicy):
+class CallbackHostKeyPolicy(MissingHostKeyPolicy):
     """A host key policy that passes every key to a function.
 
     Paramiko's own tables of host keys stay empty, so it treats each key as "missing".
@@ -303,7 +312,7 @@ class SshConnection:
         self._host = host
         self._log_in = log_in
         self._connection = log_in()
-        self._shell: CommandSession | None = None
+        self._session: CommandSession | None = None
         """The current session. Between calls it is a shell that waits for another program."""
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
@@ -312,19 +321,21 @@ class SshConnection:
         A program that ends with `exit` leaves root's shell open, and runs in the idle shell of the previous program if
         there is one. See also `transport.Connection`.
         """
-        if self._shell and ends_itself(program):
+        if self._session and ends_with_exit(program):
             with self._handle_session_errors(timeout):
-                self._shell.resume(time.monotonic() + timeout)
+                self._session.resume(time.monotonic() + timeout)
                 attempt = ProgramRun(program, on_line)
-                self._shell.on_output = attempt.feed
-                status = attempt.run_in(self._shell)
+                self._session.on_output = attempt.feed
+                status = attempt.run_in(self._session)
                 if attempt.has_begun:
-                    return self._finish_program(attempt, self._shell, status)
+                    return self._finish_program(attempt, self._session, status)
             # The host has ended the idle session, and the program has not run. Start it in a new session.
 
         attempt = ProgramRun(program, on_line)
         with self._handle_session_errors(timeout):
-            session = self._start_root_session(PROGRAMS if ends_itself(program) else ONE_PROGRAM, attempt.feed, timeout)
+            session = self._start_root_session(
+                PROGRAM_LOOP_COMMAND if ends_with_exit(program) else SINGLE_PROGRAM_COMMAND, attempt.feed, timeout
+            )
             return self._finish_program(attempt, session, attempt.run_in(session))
 
     def _finish_program(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
@@ -335,7 +346,7 @@ class SshConnection:
         if not attempt.shell_remains:
             self.log_out()
         if not attempt.has_begun:
-            raise explain_unstarted_program(self._host, attempt.words, session.errors)
+            raise explain_unstarted_program(self._host, attempt.output_before_start, session.errors)
         if status == -1:
             raise TransportError(
                 "shell",
@@ -346,7 +357,7 @@ class SshConnection:
 
     def log_out(self) -> None:
         """Close the current session, if there is one. The connection stays open."""
-        session, self._shell = self._shell, None
+        session, self._session = self._session, None
         if session:
             session.close()
 
@@ -361,8 +372,8 @@ class SshConnection:
 
         with self._handle_session_errors(timeout):
             session = self._start_root_session(make_put_script(path, size), lambda data: None, timeout)
-            while (data := source.read(CHUNK * 8)) and session.send(data):
-                session.pump()
+            while (data := source.read(CHUNK_BYTES * 8)) and session.send(data):
+                session.read_available_output()
             session.end_input()
 
             if session.finish() != 0:
@@ -414,7 +425,7 @@ class SshConnection:
         """Close a script's session, and return its result. Raise TransportError if the script never began."""
         self.log_out()
         if not greeting.over:
-            raise explain_unstarted_program(self._host, greeting.words, session.errors)
+            raise explain_unstarted_program(self._host, greeting.output_before_marker, session.errors)
         return Completed(status, session.errors)
 
     def open_tcp_channel(self, address: str, port: int) -> Channel:
@@ -447,10 +458,10 @@ class SshConnection:
     ) -> CommandSession:
         """Close the previous session, and return a new one in which root runs a script."""
         self.log_out()
-        root = Root(self._host, script, on_output)
-        self._shell = self._open_session(root, time.monotonic() + timeout, is_bulk)
-        root.enter(self._shell, self._transport.prompts, lambda: self._transport.interrupted)
-        return self._shell
+        root = RootLauncher(self._host, script, on_output)
+        self._session = self._open_session(root, time.monotonic() + timeout, is_bulk)
+        root.enter(self._session, self._transport.prompts, lambda: self._transport.interrupted)
+        return self._session
 
     @contextmanager
     def _handle_session_errors(self, timeout: float) -> Iterator[None]:
@@ -471,7 +482,7 @@ class SshConnection:
                 fix="allow sessions in sshd_config on the host (MaxSessions)",
             ) from None
 
-    def _open_session(self, root: Root, deadline: float, is_bulk: bool) -> CommandSession:
+    def _open_session(self, root: RootLauncher, deadline: float, is_bulk: bool) -> CommandSession:
         """Open a session that runs `root.command`, retrying if the server refuses.
 
         With `MaxSessions 1`, the server needs a moment to end the previous session. If a program still holds that
@@ -510,12 +521,12 @@ class SshConnection:
         )
 
 
-class OnlyKey(SshTransport):
+class SingleKeyTransport(SshTransport):
     """A transport that logs in to hosts only with the key in one file, and never with another key or a password."""
 
     def __init__(self, cluster: DeclaredCluster, key: Path) -> None:
         super().__init__(cluster)
-        self._keyring = OneKey(ClusterState(cluster.state_dir).operator_key, key)
+        self._keyring = SingleKeyKeyring(ClusterState(cluster.state_dir).operator_key, key)
 
     def _open_connection(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
         if endpoint.bastion:
@@ -523,9 +534,9 @@ class OnlyKey(SshTransport):
         return self._attempt_login(replace(endpoint, password=None), check, LoginHistory())
 
 
-class WithoutOperatorKey(SshTransport):
+class TransportWithoutClusterKey(SshTransport):
     """A transport that logs in with any credential except the cluster's key, even if that key is in the SSH agent."""
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         super().__init__(cluster)
-        self._keyring = WithoutClusterKey(ClusterState(cluster.state_dir).operator_key)
+        self._keyring = KeyringWithoutClusterKey(ClusterState(cluster.state_dir).operator_key)

@@ -31,23 +31,23 @@ from mesosctl.transport import TransportError
 if TYPE_CHECKING:
     from concurrent.futures import Future
 
-MAX_INCLUDES = 16
+MAX_INCLUDE_DEPTH = 16
 """The depth at which OpenSSH gives up on files that include each other."""
-SECONDS = 60.0
+OPENSSH_TIMEOUT_SECONDS = 60.0
 """The time limit of `ssh -G`, which may query DNS and run the commands of `Match exec`."""
 
-LISTS = frozenset({"identityfile", "certificatefile"})
+LIST_KEYWORDS = frozenset({"identityfile", "certificatefile"})
 """Settings in which each line adds a value. For all others the first line counts."""
-KNOWN_HOSTS = ("userknownhostsfile", "globalknownhostsfile")
+KNOWN_HOSTS_KEYWORDS = ("userknownhostsfile", "globalknownhostsfile")
 """Settings whose one line lists several files."""
-SINGLE = frozenset(
+SINGLE_KEYWORDS = frozenset(
     {"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass", "hostkeyalias"}
-).union(KNOWN_HOSTS)
+).union(KNOWN_HOSTS_KEYWORDS)
 """The other settings that mesosctl uses. For each of them, the first line that applies counts."""
-CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
+SUPPORTED_MATCH_CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
 """The criteria of `Match` that this module can evaluate, besides `all`."""
 
-OLD_BLOCK = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
+OLD_BLOCK_MARKERS = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
 """The first and last line of a block that mesosctl, up to 0.5.0, wrote into this configuration on masters.
 
 An IdentityFile in that block is the key with which the masters log in to the other hosts. It is ignored, because the
@@ -194,7 +194,7 @@ class SshConfiguration:
 
         for line in self.lines:
             # Except for lists, the first line that applies wins.
-            if line.keyword in values and line.keyword not in LISTS:
+            if line.keyword in values and line.keyword not in LIST_KEYWORDS:
                 continue
             if all(map(holds, line.conditions)):
                 values.setdefault(line.keyword, []).append(line.value)
@@ -237,7 +237,7 @@ class SshConfiguration:
             )
 
         known_hosts: list[Path] = []
-        for value in (word for keyword in KNOWN_HOSTS for word in _split_words(get_value(keyword) or "")):
+        for value in (word for keyword in KNOWN_HOSTS_KEYWORDS for word in _split_words(get_value(keyword) or "")):
             # Skip a file with an unsupported token such as %C. The other sources of host keys still apply.
             with suppress(Unreadable):
                 known_hosts += expand_paths([value])
@@ -293,12 +293,17 @@ class SshConfiguration:
         command += ["--", name]
         try:
             result = subprocess.run(
-                command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=SECONDS
+                command,
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                errors="replace",
+                timeout=OPENSSH_TIMEOUT_SECONDS,
             )
         except subprocess.TimeoutExpired:
             raise TransportError(
                 "ssh-config",
-                f"`ssh -G {name}` did not finish within {SECONDS:g} s",
+                f"`ssh -G {name}` did not finish within {OPENSSH_TIMEOUT_SECONDS:g} s",
                 host=host,
                 fix=f"check what {self.beyond.where} asks for, or set ssh.config to another file",
             ) from None
@@ -316,10 +321,10 @@ class SshConfiguration:
         # OpenSSH prints its default keys if the configuration sets none.
         configured_keys = self._list_values("identityfile")
         for keyword, _, value in (line.partition(" ") for line in output.splitlines()):
-            if keyword in KNOWN_HOSTS and not self._list_values(keyword):
+            if keyword in KNOWN_HOSTS_KEYWORDS and not self._list_values(keyword):
                 continue
             is_default_key = keyword == "identityfile" and value not in configured_keys
-            if keyword in SINGLE | LISTS and not is_default_key:
+            if keyword in SINGLE_KEYWORDS | LIST_KEYWORDS and not is_default_key:
                 configured.setdefault(keyword, []).append(value)
 
         # OpenSSH prints the local user if the configuration sets none.
@@ -350,13 +355,13 @@ class SshConfiguration:
 
         `outer` holds the conditions of the block that includes this file. Its settings apply only if those match.
         """
-        if depth > MAX_INCLUDES:
+        if depth > MAX_INCLUDE_DEPTH:
             raise Unreadable(f"{file} is included too deeply")
 
         conditions, in_old_block = outer, False
         for number, text in enumerate(file.read_text(encoding="utf-8").splitlines(), 1):
-            if text in OLD_BLOCK:
-                begin_marker, _end_marker = OLD_BLOCK
+            if text in OLD_BLOCK_MARKERS:
+                begin_marker, _end_marker = OLD_BLOCK_MARKERS
                 in_old_block = text == begin_marker
             keyword, value = _split_keyword(text)
             if not keyword or (in_old_block and keyword == "identityfile"):
@@ -387,9 +392,9 @@ class SshConfiguration:
         """Keep a setting if mesosctl uses it. `words` is its `value`, split into words."""
         if keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
             self._defer_to_openssh(where, "CanonicalizeHostname")
-        elif keyword in KNOWN_HOSTS:
+        elif keyword in KNOWN_HOSTS_KEYWORDS:
             self.lines.append(Line(conditions, keyword, value))
-        elif keyword in SINGLE | LISTS:
+        elif keyword in SINGLE_KEYWORDS | LIST_KEYWORDS:
             if len(words) > 1:
                 raise Unreadable(f"{keyword} has more than one value")
             self.lines.append(Line(conditions, keyword, _parse_port(words[0]) if keyword == "port" else words[0]))
@@ -405,7 +410,7 @@ class SshConfiguration:
             name = criterion.removeprefix("!")
             if criterion == "all":
                 continue
-            if name not in CRITERIA:
+            if name not in SUPPORTED_MATCH_CRITERIA:
                 self._defer_to_openssh(where, f"`Match {name}`")
                 # The rest of the line is left to OpenSSH.
                 return

@@ -13,16 +13,16 @@ from paramiko import AuthenticationException, ChannelException
 
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
-from mesosctl.transport.algorithms import CERTIFICATE, Mismatch, NoCommonAlgorithm
+from mesosctl.transport.algorithms import CERTIFICATE_SUFFIX, Mismatch, NoCommonAlgorithm
 from mesosctl.transport.endpoint import SshEndpoint
 
-USER = r"[\"'`]?([a-z_][\w.-]*)[\"'`]?"
-SHOWN = 300
+USER_NAME_PATTERN = r"[\"'`]?([a-z_][\w.-]*)[\"'`]?"
+MAX_MESSAGE_LENGTH = 300
 """The most characters of a host's message that are shown."""
-SIGNS: tuple[tuple[str, str, str], ...] = (
+KNOWN_REASONS: tuple[tuple[str, str, str], ...] = (
     (
         "wrong-user",
-        rf"login as the user {USER} rather than",
+        rf"login as the user {USER_NAME_PATTERN} rather than",
         "set ssh.user: {found} and ssh.sudo: true in the inventory",
     ),
     (
@@ -95,7 +95,7 @@ def explain_disconnect(endpoint: SshEndpoint, banner: str) -> TransportError:
 
 def _match_known_reason(host: str, user: str, message: str, what: str) -> TransportError | None:
     """Return the error for a host's message that matches one of `KNOWN_REASONS`, or None."""
-    for cause, pattern, fix in SIGNS:
+    for cause, pattern, fix in KNOWN_REASONS:
         if match := re.search(pattern, message, re.IGNORECASE):
             required_user = match[1] if cause == "wrong-user" else ""
             return TransportError(
@@ -113,7 +113,7 @@ def _shorten_to_one_line(text: str) -> str:
     Of a long text only the end is kept, because the text often begins with a company's banner.
     """
     line = " ".join(text.split())
-    return line if len(line) <= SHOWN else f"… {line[-SHOWN:]}"
+    return line if len(line) <= MAX_MESSAGE_LENGTH else f"… {line[-MAX_MESSAGE_LENGTH:]}"
 
 
 def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> TransportError:
@@ -158,7 +158,7 @@ def explain_connection_error(error: Exception, endpoint: SshEndpoint, *, silent:
 
 
 def _describe_mismatch(mismatch: Mismatch) -> str:
-    client = ", ".join(name for name in mismatch.client if not name.endswith(CERTIFICATE))
+    client = ", ".join(name for name in mismatch.client if not name.endswith(CERTIFICATE_SUFFIX))
     outdated = " (SHA-1 signatures, no longer accepted)" if set(mismatch.server) <= {"ssh-rsa", "ssh-dss"} else ""
     return f"{mismatch.keyword}: the host offers {', '.join(mismatch.server)}{outdated}, mesosctl offers {client}"
 

@@ -27,14 +27,16 @@ from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question
 from mesosctl.transport.session import CommandSession, ConnectionLost, DeadlineExceeded
 from mesosctl.transport.ssh_errors import explain_missing_shell
 
-LIMIT = 60.0
+SUDO_TIMEOUT_SECONDS = 60.0
 """Seconds that sudo may take to prompt or to answer."""
-KEPT = 4096
+MAX_PREAMBLE_BYTES = 4096
 """The most bytes that are kept of what a host prints before the marker line."""
 NOT_PERMITTED = re.compile(r"not in the sudoers|not allowed to|may not run")
 """Matches what sudo prints after it has accepted the password of a user who may not use it."""
-GIVE_PASSWORD = "set ssh.sudo_password (env:NAME or file:PATH), type it on a terminal (-K), or allow sudo with NOPASSWD"
-PLAIN = re.compile(r"[\w ./-]*", re.ASCII)
+GIVE_SUDO_PASSWORD_FIX = (
+    "set ssh.sudo_password (env:NAME or file:PATH), type it on a terminal (-K), or allow sudo with NOPASSWD"
+)
+PORTABLE_COMMAND = re.compile(r"[\w ./-]*", re.ASCII)
 """Matches a command that every shell parses in the same way."""
 
 
@@ -48,7 +50,7 @@ class Greeting:
         self._on_output = on_output
         self._nonce = secrets.token_hex(8).encode()
         self._preamble = b""
-        self._echoes = False
+        self._host_echoes_input = False
         self.over = False
         """Whether the greeting is over, because the marker line has arrived."""
 
@@ -61,24 +63,24 @@ class Greeting:
         return f"echo {self._nonce.decode()}-'begin'"
 
     @property
-    def words(self) -> str:
+    def output_before_marker(self) -> str:
         """The end of the output before the marker; empty if the host only echoes its input."""
-        return "" if self._echoes else self._preamble.decode("utf-8", "replace").strip()
+        return "" if self._host_echoes_input else self._preamble.decode("utf-8", "replace").strip()
 
     def feed(self, data: bytes) -> None:
         if self.over:
             self._on_output(data)
             return
         self._preamble, marker, rest = (self._preamble + data).partition(self._nonce + b"-begin\n")
-        self._echoes = self._echoes or self._nonce in self._preamble
-        self._preamble = self._preamble[-KEPT:]
+        self._host_echoes_input = self._host_echoes_input or self._nonce in self._preamble
+        self._preamble = self._preamble[-MAX_PREAMBLE_BYTES:]
         if marker:
             self.over = True
             if rest:
                 self._on_output(rest)
 
 
-class Root:
+class RootLauncher:
     """Starts a script as root in an SSH session.
 
     The caller opens the session with this object's `command` and `on_output`, and then calls `enter` to answer sudo.
@@ -93,16 +95,16 @@ class Root:
         """The seconds that remain until the session's deadline, not counting the time that the operator takes to
         type.
         """
-        self._root = Greeting(on_output)
+        self._root_greeting = Greeting(on_output)
         """Waits for the marker that root's shell prints before it runs the script."""
-        self._shell = Greeting(self._root.feed)
+        self._login_greeting = Greeting(self._root_greeting.feed)
         """Waits for the marker that the login shell prints before it starts sudo."""
 
         self.on_output = on_output
         if host.ssh.sudo:
-            self.on_output = self._shell.feed
-            inner = shlex.quote(f"{self._root.command}; {script}")
-            script = f"{self._shell.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
+            self.on_output = self._login_greeting.feed
+            inner = shlex.quote(f"{self._root_greeting.command}; {script}")
+            script = f"{self._login_greeting.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
         self.command = encode_for_any_shell(script)
 
     def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
@@ -113,20 +115,20 @@ class Root:
         if not self._host.ssh.sudo:
             return
         self._time_left = session.deadline - time.monotonic()
-        is_asked_for_password = self._wait_for_prompt(session)
+        is_asked_for_password = self._send_and_check_for_prompt(session)
         if is_asked_for_password:
             self._supply_password(session, prompts, is_interrupted)
-        if not self._root.over:
+        if not self._root_greeting.over:
             raise self._make_refusal(session, "sudo refused")
         session.resume(time.monotonic() + self._time_left)
 
-    def _wait_for_prompt(self, session: CommandSession, password: str = "") -> bool:
+    def _send_and_check_for_prompt(self, session: CommandSession, password: str = "") -> bool:
         """Send `password`, if one is given, and wait for sudo's reaction.
 
         Return True if sudo prompts for a password, and False once root's shell has started or sudo has exited.
         """
         started = time.monotonic()
-        session.deadline = started + min(self._time_left, LIMIT)
+        session.deadline = started + min(self._time_left, SUDO_TIMEOUT_SECONDS)
         session.reset_silence_timer()
 
         try:
@@ -134,7 +136,7 @@ class Root:
                 self._passwords_sent += 1
                 session.send(password.encode() + b"\n")
 
-            while not self._root.over:
+            while not self._root_greeting.over:
                 # sudo prompts on standard error. A prompt beyond those that were answered is a new one.
                 if session.errors.count(self._prompt) > self._passwords_sent:
                     return True
@@ -144,7 +146,7 @@ class Root:
             return False
         except DeadlineExceeded:
             # If the session's own deadline has passed, this is an ordinary timeout and not the fault of sudo.
-            if self._time_left <= LIMIT:
+            if self._time_left <= SUDO_TIMEOUT_SECONDS:
                 raise
             raise self._make_refusal(session, "sudo did not finish") from None
         finally:
@@ -155,10 +157,10 @@ class Root:
 
         Raise TransportError if sudo exits for another reason.
         """
-        is_asked_again = self._wait_for_prompt(session, password)
+        is_asked_again = self._send_and_check_for_prompt(session, password)
         if is_asked_again:
             return False
-        if self._root.over or NOT_PERMITTED.search(session.errors):
+        if self._root_greeting.over or NOT_PERMITTED.search(session.errors):
             return True
         raise self._make_refusal(session, "sudo refused")
 
@@ -201,13 +203,13 @@ class Root:
             case Reply.MISSING:
                 lack = f"{ssh.sudo_password.reference} has no value" if ssh.sudo_password else "none is given"
                 what = f"sudo asks for the password of {ssh.user}, and {lack}"
-        raise TransportError("sudo-password", what, host=name, fix=GIVE_PASSWORD)
+        raise TransportError("sudo-password", what, host=name, fix=GIVE_SUDO_PASSWORD_FIX)
 
     def _make_refusal(self, session: CommandSession, what: str) -> TransportError:
         """Return the error for a session in which root's shell did not start, because the login or sudo failed."""
         errors = session.errors.replace(self._prompt, "").strip()
-        if not self._shell.over:
-            return explain_missing_shell(self._host, self._shell.words, errors)
+        if not self._login_greeting.over:
+            return explain_missing_shell(self._host, self._login_greeting.output_before_marker, errors)
         fix = f"allow {self._host.ssh.user} to run sh as root in sudoers, or log in as root"
         if "tty" in errors:
             fix = f"sudoers has requiretty: add `Defaults:{self._host.ssh.user} !requiretty`"
@@ -221,7 +223,7 @@ def encode_for_any_shell(script: str) -> str:
 
     Special characters are written as octal escapes, which `printf` decodes on the host.
     """
-    if PLAIN.fullmatch(script):
+    if PORTABLE_COMMAND.fullmatch(script):
         return script
     escaped = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
     # The escaped script is the last argument, which sh sees as $0. sh decodes it with `printf`, and runs it with
@@ -229,7 +231,7 @@ def encode_for_any_shell(script: str) -> str:
     return f"""exec sh -c 'eval "$(printf %b "$0")"' '{escaped}'"""
 
 
-PUT = """\
+PUT_SCRIPT_TEMPLATE = """\
 umask 077
 new={temporary}
 trap 'rm -f "$new"' EXIT
@@ -248,4 +250,4 @@ def make_put_script(path: str, size: int) -> str:
     It writes a temporary file and renames it, so the file appears either complete or not at all.
     """
     temporary = f"{path}.{secrets.token_hex(4)}"
-    return PUT.format(size=size, path=shlex.quote(path), temporary=shlex.quote(temporary))
+    return PUT_SCRIPT_TEMPLATE.format(size=size, path=shlex.quote(path), temporary=shlex.quote(temporary))

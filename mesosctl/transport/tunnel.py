@@ -23,11 +23,11 @@ from mesosctl.transport.prompts import current_prompts
 from mesosctl.transport.session import ConnectionLost
 from mesosctl.transport.ssh import BastionError, SshConnection, SshTransport
 
-FORWARDED = 65536
+COPY_BYTES = 65536
 """The most bytes that are copied at once between a channel and its socket."""
-SUBSTITUTES = 3
+MAX_SUBSTITUTES = 3
 """How many other hosts are tried if a target cannot carry its own connection."""
-HOST_IS_DOWN = ("unresolvable", "unreachable", "refused", "timeout", "proxy-command")
+HOST_DOWN_CAUSES = ("unresolvable", "unreachable", "refused", "timeout", "proxy-command")
 """The values of `TransportError.cause` that mean that a host is down.
 
 Only after one of these is a login to another host worth trying.
@@ -127,7 +127,7 @@ class Forwarder:
 
         # The target comes first, but hosts that have failed before come last.
         hosts = [target] if target else []
-        hosts += substitutes[:SUBSTITUTES]
+        hosts += substitutes[:MAX_SUBSTITUTES]
         return sorted(hosts, key=lambda host: host.name in self._failures)
 
     def _fall_back_to_target(
@@ -147,7 +147,7 @@ class Forwarder:
             except NoTunnel as failure:
                 own_failure = failure
 
-        is_down = own_failure.cause in HOST_IS_DOWN and target.name not in self._connections
+        is_down = own_failure.cause in HOST_DOWN_CAUSES and target.name not in self._connections
         raise refusal if is_down else own_failure
 
     def _is_worth_trying(self, carrier: Host, failures: list[NoTunnel]) -> bool:
@@ -158,7 +158,7 @@ class Forwarder:
         """
         if carrier.name in self._connections:
             return True
-        if any(failure.cause not in HOST_IS_DOWN for failure in failures):
+        if any(failure.cause not in HOST_DOWN_CAUSES for failure in failures):
             return False
 
         bastion_failures = [failure for failure in failures if failure.is_bastions]
@@ -191,13 +191,13 @@ def _wrap_in_socket(channel: Channel) -> socket.socket:
 
     def copy_to_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
-            while data := theirs.recv(FORWARDED):
+            while data := theirs.recv(COPY_BYTES):
                 channel.sendall(data)
             channel.shutdown_write()
 
     def copy_from_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
-            while data := channel.recv(FORWARDED):
+            while data := channel.recv(COPY_BYTES):
                 theirs.sendall(data)
         with suppress(OSError):
             theirs.shutdown(socket.SHUT_RDWR)  # wakes the other thread

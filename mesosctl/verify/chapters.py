@@ -18,8 +18,8 @@ MANAGED_FILES = "Managed files"
 """The title that the report uses instead of a chapter's, if the files that mesosctl manages were not compared."""
 MANAGED_FILES_TEST = "test_managed_files"
 
-UNREACHED = "its hosts could not be reached"
-DESELECTED = "--limit, --role or -k leaves out its checks"
+UNREACHED_REASON = "its hosts could not be reached"
+DESELECTED_REASON = "--limit, --role or -k leaves out its checks"
 
 Obstacle = Callable[[Cluster], str]
 """Returns why a chapter cannot be checked with this inventory, or "" if it can."""
@@ -58,36 +58,36 @@ def _has_docker_containerizer(cluster: Cluster) -> bool:
     return any("docker" in cluster.agent(host).containerizers for host in cluster.with_role(Role.AGENT))
 
 
-_DOCKER = (
+_NEEDS_DOCKER = (
     _require_role(Role.AGENT),
     _make_obstacle(lambda cluster: cluster.docker.source != "none", "docker.source is none"),
 )
-_MESOS = _make_obstacle(
+_NEEDS_MESOS = _make_obstacle(
     lambda cluster: cluster.with_role(Role.MASTER) or cluster.with_role(Role.AGENT), "no host is a master or an agent"
 )
-_DOCKER_REPOSITORY = _make_obstacle(
+_NEEDS_DOCKER_REPOSITORY = _make_obstacle(
     lambda cluster: cluster.docker.source in ("auto", "docker"), "docker.source does not use Docker's repository"
 )
-_DOCKER_CONTAINERIZER = _make_obstacle(_has_docker_containerizer, "no agent has the containerizer docker")
-_SELINUX = _make_obstacle(
+_NEEDS_DOCKER_CONTAINERIZER = _make_obstacle(_has_docker_containerizer, "no agent has the containerizer docker")
+_NEEDS_SELINUX = _make_obstacle(
     lambda cluster: cluster.selinux is not SelinuxMode.UNMANAGED, "the inventory leaves SELinux alone"
 )
-_SSH_KEYS = _make_obstacle(
+_NEEDS_SSH_KEYS = _make_obstacle(
     lambda cluster: cluster.keys.operator_public or cluster.keys.node_public,
     "this machine has none of the cluster's SSH keys; `mesosctl keys push` installs them",
 )
 
-GUIDE = (
+GUIDE_CHAPTERS = (
     Chapter("Proxy", ("test_login_shell*",), _require_proxy_tool("profile")),
     Chapter("Wget Proxy", ("test_wget_proxy",), _require_proxy_tool("wget")),
-    Chapter("Docker Proxy", ("test_docker_proxy",), (*_require_proxy_tool("docker"), *_DOCKER)),
+    Chapter("Docker Proxy", ("test_docker_proxy",), (*_require_proxy_tool("docker"), *_NEEDS_DOCKER)),
     Chapter("Maven Proxy", ("test_maven_proxy",), _require_proxy_tool("maven")),
     Chapter("Git Proxy", ("test_git_*",), _require_proxy_tool("git")),
-    Chapter("Add docker.repo for yum", ("test_docker_repository",), (*_DOCKER, _DOCKER_REPOSITORY)),
-    Chapter("SELinux", ("test_selinux_*",), (_SELINUX,)),
-    Chapter("SSH", ("test_operator_key", "test_nodes_key", "test_masters_reach_all"), (_SSH_KEYS,)),
-    Chapter("Env of Mesos", ("test_*_environment", "test_lists_of_nodes"), (_MESOS,)),
-    Chapter("Start the cluster", ("test_master_runs", "test_agent_runs", "test_registered"), (_MESOS,)),
+    Chapter("Add docker.repo for yum", ("test_docker_repository",), (*_NEEDS_DOCKER, _NEEDS_DOCKER_REPOSITORY)),
+    Chapter("SELinux", ("test_selinux_*",), (_NEEDS_SELINUX,)),
+    Chapter("SSH", ("test_operator_key", "test_nodes_key", "test_masters_reach_all"), (_NEEDS_SSH_KEYS,)),
+    Chapter("Env of Mesos", ("test_*_environment", "test_lists_of_nodes"), (_NEEDS_MESOS,)),
+    Chapter("Start the cluster", ("test_master_runs", "test_agent_runs", "test_registered"), (_NEEDS_MESOS,)),
     Chapter(
         "HA",
         ("test_master_zookeeper", "test_master_quorum", "test_redirects", "test_masters_agree"),
@@ -95,7 +95,7 @@ GUIDE = (
     ),
     Chapter("Marathon", ("test_marathon_*", "test_one_marathon_leads"), (_require_role(Role.MARATHON),)),
     Chapter("ZooKeeper", ("test_zookeeper_*", "test_one_zookeeper_leads"), (_require_role(Role.ZOOKEEPER),)),
-    Chapter("Slave on Docker", ("test_engine_*",), (*_DOCKER, _DOCKER_CONTAINERIZER)),
+    Chapter("Slave on Docker", ("test_engine_*",), (*_NEEDS_DOCKER, _NEEDS_DOCKER_CONTAINERIZER)),
 )
 
 
@@ -108,7 +108,7 @@ def list_omissions(
     has the names of the hosts whose managed files were meant to be compared with the inventory.
     """
     omissions = []
-    for chapter in GUIDE:
+    for chapter in GUIDE_CHAPTERS:
         if reason := _explain_omission(chapter, cluster, selected, outcomes):
             omissions.append(Omission(chapter.title, reason))
 
@@ -128,7 +128,9 @@ def list_omissions(
 
     # If the comparison ran on no host at all, one omission without hosts says so.
     if not reached:
-        omissions.append(Omission(MANAGED_FILES, UNREACHED if MANAGED_FILES_TEST in selected else DESELECTED))
+        omissions.append(
+            Omission(MANAGED_FILES, UNREACHED_REASON if MANAGED_FILES_TEST in selected else DESELECTED_REASON)
+        )
     return omissions
 
 
@@ -146,4 +148,4 @@ def _explain_omission(
     # All of the chapter's tests were skipped, so report their reasons.
     if chapter_outcomes:
         return "; ".join(sorted({outcome.message for outcome in chapter_outcomes}))
-    return UNREACHED if any(map(chapter.includes, selected)) else DESELECTED
+    return UNREACHED_REASON if any(map(chapter.includes, selected)) else DESELECTED_REASON

@@ -33,7 +33,7 @@ from mesosctl.verify.checks import MARK, Scope
 from mesosctl.verify.host_specs import select_hosts
 from mesosctl.verify.http import get
 from mesosctl.verify.managed_files import FileComparison, compare_managed_files
-from mesosctl.verify.results import WHOLE
+from mesosctl.verify.results import WHOLE_CLUSTER
 
 
 class Fixtures:
@@ -46,10 +46,10 @@ class Fixtures:
         self._cluster, self._nodes, self._role = cluster, nodes, role
         self._transport = SshTransport(cluster)
         self._hosts: dict[str, Host] = {}
-        self._lost: dict[str, TransportError] = {}
+        self._connection_errors: dict[str, TransportError] = {}
         """The error of each host that could not be reached, so that it is not tried again for every test."""
         self._file_comparisons: Mapping[str, FileComparison] | None = None
-        self._place = WHOLE
+        self._tested_host_name = WHOLE_CLUSTER
         """The name of the host that the current test is for, or `WHOLE_CLUSTER`. Subclasses set it before each test."""
 
     def pytest_configure(self, config: pytest.Config) -> None:
@@ -101,11 +101,11 @@ class Fixtures:
             are_all_hosts_selected = set(self._nodes) == set(self._cluster.hosts)
             return are_all_hosts_selected and scope.applies(self._cluster, host=None, role=self._role)
         # If no host matches, pytest still creates the test once, without a host.
-        return get_tested_host_name(item) != WHOLE
+        return get_tested_host_name(item) != WHOLE_CLUSTER
 
     def _send_request(self, node: Node, role: Role, path: str) -> HttpAnswer:
         """Implement the fixture `ask`: request `path` from the service that `node` runs for `role`."""
-        return get(self._choose_sender(node), self._cluster, node, role, path, sender=self._place)
+        return get(self._choose_sender(node), self._cluster, node, role, path, sender=self._tested_host_name)
 
     def _choose_sender(self, node: Node) -> Host:
         """Return the host from which to send an HTTP request to a service on `node`.
@@ -114,8 +114,8 @@ class Fixtures:
         `node` itself does. If it cannot be reached, another host is used, but in a secured cluster only a server (a
         host with ZooKeeper, a master or Marathon), because other hosts must not see the passwords.
         """
-        if self._place != WHOLE:
-            return self._connect_to(self._cluster.host(self._place))
+        if self._tested_host_name != WHOLE_CLUSTER:
+            return self._connect_to(self._cluster.host(self._tested_host_name))
 
         # Only a secured cluster has a vault, which holds its certificates and passwords.
         fallbacks = (host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)
@@ -127,13 +127,13 @@ class Fixtures:
 
     def _connect_to(self, node: Node) -> Host:
         """Return the testinfra host for a node, connecting on first use. Raises TransportError if it is unreachable."""
-        if node.name in self._lost:
-            raise self._lost[node.name]
+        if node.name in self._connection_errors:
+            raise self._connection_errors[node.name]
         if node.name not in self._hosts:
             try:
                 backend = Backend(node.name, self._transport.connect(node))
             except TransportError as error:
-                self._lost[node.name] = error
+                self._connection_errors[node.name] = error
                 raise
             self._hosts[node.name] = SuiteHost(backend)
             backend.set_host(self._hosts[node.name])
@@ -165,4 +165,4 @@ def get_tested_host_name(item: pytest.Item) -> str:
     """Return the name of the host that a test is for, or `WHOLE_CLUSTER` if it has none."""
     assert isinstance(item, pytest.Function)
     node = item.callspec.params.get("node") if hasattr(item, "callspec") else None
-    return node.name if isinstance(node, Node) else WHOLE
+    return node.name if isinstance(node, Node) else WHOLE_CLUSTER

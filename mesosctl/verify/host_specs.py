@@ -12,7 +12,7 @@ from mesosctl.engine import limit
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host
 
-SPEC = re.compile(r"(?:[\w+-]+://)?(?:[^@]*@)?(?P<name>.*?)(?::\d+)?(?:\?\w+=.*)?")
+HOST_SPEC = re.compile(r"(?:[\w+-]+://)?(?:[^@]*@)?(?P<name>.*?)(?::\d+)?(?:\?\w+=.*)?")
 """Matches a testinfra host specification: `m1`, `ssh://root@m1:22` or `ansible://zookeeper?force_ansible=true`.
 
 Only the name is used, because the inventory says how to log in.
@@ -27,7 +27,7 @@ def select_hosts(cluster: Cluster, specs: Iterable[str], *, source: str) -> list
     """
     names: set[str] = set()
     for spec in specs:
-        match = SPEC.fullmatch(str(spec).strip())
+        match = HOST_SPEC.fullmatch(str(spec).strip())
         hosts = _find_hosts(cluster, match["name"]) if match else []
         if not hosts:
             fix = f"use `all`, a role, or a name such as {cluster.hosts[0].name}"

@@ -31,9 +31,9 @@ Ask = Callable[[Node, Role, str], HttpAnswer]
 It raises AssertionError if the service does not respond.
 """
 
-SECONDS = 20
+REQUEST_TIMEOUT_SECONDS = 20
 """The timeout of one request."""
-MARK = "END-OF-SCRIPT"
+HEREDOC_DELIMITER = "END-OF-SCRIPT"
 """The delimiter of the here-document that contains the script."""
 
 
@@ -99,7 +99,9 @@ def _send_raw_request(host: Host, server: SplitResult, lines: Sequence[str]) -> 
         script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {print_request} >&3 && cat <&3"
 
     # Pass the script on standard input instead of as an argument, so that no process list shows the credentials.
-    result = host.run(f"timeout {SECONDS} bash <<'{MARK}'\n{script}\n{MARK}\n")
+    result = host.run(
+        f"timeout {REQUEST_TIMEOUT_SECONDS} bash <<'{HEREDOC_DELIMITER}'\n{script}\n{HEREDOC_DELIMITER}\n"
+    )
     assert result.stdout.startswith("HTTP/"), f"nothing answers at {server.netloc}"
     return str(result.stdout)
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mesosctl.errors import MesosctlError
 from mesosctl.support.text import host_ranges, printable
-from mesosctl.verify.results import FAILED, NOT_APPLICABLE, WHOLE, Omission, VerifyResult
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, WHOLE_CLUSTER, Omission, VerifyResult
 
 NOT_IN_XML = re.compile("[\ud800-\udfff\ufffe\uffff]")
 """The characters that XML 1.0 forbids, apart from the control characters."""
@@ -25,12 +25,12 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
     root = Xml.Element("testsuites", name=f"verify {cluster}")
     suites = {result.host: _add_suite(root, cluster, result) for result in results}
 
-    if omissions and WHOLE not in suites:
-        suites[WHOLE] = _add_suite(root, cluster, VerifyResult(WHOLE))
+    if omissions and WHOLE_CLUSTER not in suites:
+        suites[WHOLE_CLUSTER] = _add_suite(root, cluster, VerifyResult(WHOLE_CLUSTER))
     for omission in omissions:
         hosts = f" on {', '.join(host_ranges(omission.hosts))}" if omission.hosts else ""
-        classname, name = f"{cluster}.{WHOLE}.Not checked", f"{omission.chapter}{hosts}"
-        case = Xml.SubElement(suites[WHOLE], "testcase", classname=classname, name=name)
+        classname, name = f"{cluster}.{WHOLE_CLUSTER}.Not checked", f"{omission.chapter}{hosts}"
+        case = Xml.SubElement(suites[WHOLE_CLUSTER], "testcase", classname=classname, name=name)
         Xml.SubElement(case, "skipped", message=omission.reason)
 
     _write_report(path, root)

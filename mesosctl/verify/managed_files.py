@@ -37,7 +37,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory, FileCommand)
-COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
+PREPARED_COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
 """The components for which keys and secrets must be prepared.
 
 `mesos_package` is left out, because preparing it would pack or download the runtime.
@@ -152,7 +152,7 @@ def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
     selected = {host.name: context.facts[host.name] for host in context.limit.hosts}
     servers = {name: facts for name, facts in context.facts.items() if name not in selected}
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
-    cluster = prepare_cluster_for_run(survey, COMPONENTS, store=False)
+    cluster = prepare_cluster_for_run(survey, PREPARED_COMPONENTS, store=False)
 
     steps = workflow.steps_for(context.limit)
     selector = _FileSelector(cluster)

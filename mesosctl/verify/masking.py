@@ -17,7 +17,7 @@ from mesosctl.model import Cluster
 from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.settings.references import list_secret_texts
 
-PIECE_LENGTH = 8
+MIN_FRAGMENT_LENGTH = 8
 """The shortest fragment of a secret that is masked wherever it appears. Shorter ones would match ordinary words."""
 
 
@@ -38,9 +38,9 @@ class ReportMask:
 
         # Find the stretches that consist of fragments of secrets, merging those that overlap.
         spans: list[list[int]] = []
-        for start in range(len(text) - PIECE_LENGTH + 1):
-            end = start + PIECE_LENGTH
-            if text[start:end] not in self._pieces:
+        for start in range(len(text) - MIN_FRAGMENT_LENGTH + 1):
+            end = start + MIN_FRAGMENT_LENGTH
+            if text[start:end] not in self._fragments:
                 continue
             if spans and start <= spans[-1][1]:
                 spans[-1][1] = end  # extend the previous span
@@ -67,11 +67,11 @@ class ReportMask:
         return spellings
 
     @cached_property
-    def _pieces(self) -> set[str]:
+    def _fragments(self) -> set[str]:
         return {
-            spelling[start : start + PIECE_LENGTH]
+            spelling[start : start + MIN_FRAGMENT_LENGTH]
             for spelling in self._spellings
-            for start in range(len(spelling) - PIECE_LENGTH + 1)
+            for start in range(len(spelling) - MIN_FRAGMENT_LENGTH + 1)
         }
 
     @pytest.hookimpl(tryfirst=True)

@@ -12,9 +12,9 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from mesosctl.verify.fixtures import get_tested_host_name
-from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE, CheckOutcome
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE_CLUSTER, CheckOutcome
 
-LINE_LENGTH = 400
+MAX_LINE_LENGTH = 400
 """The longest line in the explanation of a failure. The middle of a longer one is cut out."""
 BARE_ASSERTION = re.compile(r"(assert (?:not )?(?:True|False|None))\n \+ +(where .*)")
 """Matches an explanation that begins with a line such as `assert False`, which means nothing without the next line."""
@@ -68,7 +68,7 @@ def get_chapter_title(item: pytest.Item) -> str:
 def _read_parameters(item: pytest.Function) -> str:
     """Return the id of a parametrized case without its host, such as `socat`; "" if it has no other parameters."""
     parameters = item.name.removeprefix(item.originalname)[1:-1]  # `test_x[m1-socat]` gives `m1-socat`
-    if (host := get_tested_host_name(item)) != WHOLE:
+    if (host := get_tested_host_name(item)) != WHOLE_CLUSTER:
         parameters = parameters.removeprefix(host).removeprefix("-")
     return parameters
 
@@ -94,6 +94,6 @@ def _read_failure(report: pytest.TestReport) -> str:
 
 def _shorten_lines(text: str) -> str:
     """Cut the middle out of long lines. The text must be masked first, because the cut may go through a secret."""
-    half = LINE_LENGTH // 2
-    lines = (line if len(line) <= LINE_LENGTH else f"{line[:half]}...{line[-half:]}" for line in text.split("\n"))
+    half = MAX_LINE_LENGTH // 2
+    lines = (line if len(line) <= MAX_LINE_LENGTH else f"{line[:half]}...{line[-half:]}" for line in text.split("\n"))
     return "\n".join(lines)

@@ -35,10 +35,10 @@ def pytest_configure(config: pytest.Config) -> None:
         hosts: Sequence[Host] = select_hosts(cluster, specs.split(","), source="--hosts") if specs else cluster.hosts
     except MesosctlError as error:
         raise pytest.UsageError(str(error)) from None
-    config.pluginmanager.register(OwnRun(cluster, hosts), "mesosctl-fixtures")
+    config.pluginmanager.register(UserRunFixtures(cluster, hosts), "mesosctl-fixtures")
 
 
-class OwnRun(Fixtures):
+class UserRunFixtures(Fixtures):
     """Provides the fixtures within a user's own pytest run, which may also contain unrelated tests."""
 
     def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
@@ -47,7 +47,7 @@ class OwnRun(Fixtures):
 
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         if isinstance(item, pytest.Function):
-            self._place = get_tested_host_name(item)
+            self._tested_host_name = get_tested_host_name(item)
 
     def pytest_sessionfinish(self) -> None:
         self._transport.close()

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from mesosctl.model.report import HostFailure
 
 PASSED, FAILED, NOT_APPLICABLE = "held", "broken", "not-applicable"
-WHOLE = "cluster"
+WHOLE_CLUSTER = "cluster"
 """Used in place of a host's name for a check of the whole cluster."""
 
 

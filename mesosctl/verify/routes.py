@@ -12,7 +12,7 @@ from mesosctl.model import Role
 from mesosctl.verify.http import fetch_anonymous_statuses
 
 _PUBLIC_MESOS_ROUTES = {"/", "/page/{name}", "/health", "/version"}
-PUBLIC = {
+PUBLIC_ROUTES = {
     Role.MASTER: _PUBLIC_MESOS_ROUTES | {"/redirect"},
     Role.AGENT: _PUBLIC_MESOS_ROUTES,
     Role.MARATHON: set[str](),
@@ -28,7 +28,7 @@ def find_unprotected_routes(host: Host, url: str, role: Role, table: list[dict[s
     The requests are sent from `host` to the server at `url`, whose routes are listed in `table`. Each row has a `route`
     (the path's pattern), a `method` (`*` for any), and an `example` of a path that matches.
     """
-    protected = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
+    protected = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC_ROUTES[role]]
     requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in protected]
     statuses = fetch_anonymous_statuses(host, url, requests)
     assert len(statuses) == len(requests), f"{role} answered only {len(statuses)} of {len(requests)} requests"

@@ -36,7 +36,7 @@ from mesosctl.verify.managed_files import compare_managed_files
 from mesosctl.verify.masking import ReportMask
 from mesosctl.verify.outcomes import get_chapter_title, read_outcome, read_skip_reason
 from mesosctl.verify.process_pool import map_forked, wait_for_new_threads
-from mesosctl.verify.results import WHOLE, CheckOutcome, Omission, VerifyResult
+from mesosctl.verify.results import WHOLE_CLUSTER, CheckOutcome, Omission, VerifyResult
 from mesosctl.verify.unmatched import explain_unmatched
 
 PLAIN_OPTIONS = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "--color=no")
@@ -168,7 +168,7 @@ class Plugin(Fixtures):
         """The outcomes of the shipped checks on all hosts. A user's test is not included, even if it has a check's
         name.
         """
-        self._own_omissions: list[Omission] = []
+        self._user_test_omissions: list[Omission] = []
         """The user's modules that skip themselves, and the user's tests that apply to no host."""
 
         self._reports: list[pytest.TestReport] = []
@@ -186,7 +186,10 @@ class Plugin(Fixtures):
         """Return what was not checked, first of the shipped checks and then of the user's tests."""
         compared = self._file_comparisons or ()
         omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
-        return [*omissions, *dict.fromkeys(self._own_omissions)]  # the cases of a parametrized test are listed once
+        return [
+            *omissions,
+            *dict.fromkeys(self._user_test_omissions),
+        ]  # the cases of a parametrized test are listed once
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(
@@ -195,7 +198,7 @@ class Plugin(Fixtures):
         report = yield
         if report.skipped:
             reason = self.report_mask(read_skip_reason(report)).strip().partition("\n")[0]
-            self._own_omissions.append(Omission(self._format_path(collector.path), reason))
+            self._user_test_omissions.append(Omission(self._format_path(collector.path), reason))
         return report
 
     def pytest_itemcollected(self, item: pytest.Item) -> None:
@@ -241,7 +244,7 @@ class Plugin(Fixtures):
 
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> None:
         """Record a lost connection, which ends the host's tests. Checks of the whole cluster continue after one."""
-        if self._place != WHOLE and call.excinfo and isinstance(call.excinfo.value, TransportError):
+        if self._tested_host_name != WHOLE_CLUSTER and call.excinfo and isinstance(call.excinfo.value, TransportError):
             self._failure = call.excinfo.value
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
@@ -252,7 +255,7 @@ class Plugin(Fixtures):
         """List a user's test that applies to no host as not checked, unless only `--limit` or `--role` excludes it."""
         assert isinstance(item, pytest.Function)
         if reason := explain_unmatched(item, self._cluster):
-            self._own_omissions.append(Omission(f"{self._format_path(item.path)}::{item.originalname}", reason))
+            self._user_test_omissions.append(Omission(f"{self._format_path(item.path)}::{item.originalname}", reason))
 
     def _format_path(self, path: Path) -> str:
         """Return the path of a user's module, beginning with the name of its `--suite` folder."""
@@ -281,7 +284,7 @@ class Plugin(Fixtures):
         items_by_place: dict[str, list[pytest.Item]] = {}
         for item in items:
             items_by_place.setdefault(get_tested_host_name(item), []).append(item)
-        hosts = [place for place in items_by_place if place != WHOLE]
+        hosts = [place for place in items_by_place if place != WHOLE_CLUSTER]
 
         # One dry run compares the managed files of all hosts, so it runs before their processes are forked.
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
@@ -307,15 +310,15 @@ class Plugin(Fixtures):
 
         host_results = check_places(hosts)
         is_any_host_up = not hosts or any(not result.failure for result in host_results)
-        if WHOLE in items_by_place and is_any_host_up:
-            check_places([WHOLE])
+        if WHOLE_CLUSTER in items_by_place and is_any_host_up:
+            check_places([WHOLE_CLUSTER])
 
     def _check_place(self, place: str, items: Sequence[pytest.Item]) -> tuple[VerifyResult, list[CheckOutcome]]:
         """Run the tests of one host, or of the whole cluster. This is called in a forked process.
 
         Returns the result, and a list of only those outcomes that belong to shipped checks.
         """
-        self._place = place
+        self._tested_host_name = place
         outcomes, check_outcomes = [], []
         try:
             for item, next_item in zip(items, [*items[1:], None], strict=True):

@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from mesosctl.cli import collect_less_garbage
+from mesosctl.cli import reduce_garbage_collection
 
 
 def main(inventory: str) -> int:
@@ -43,5 +43,5 @@ def main(inventory: str) -> int:
 
 
 if __name__ == "__main__":
-    collect_less_garbage()  # before the imports, as on the command line
+    reduce_garbage_collection()  # before the imports, as on the command line
     sys.exit(main(sys.argv[1]))

@@ -21,7 +21,7 @@ from functools import cached_property
 import msgspec
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.master_link import MAX_BACKOFF_SECONDS, REFUSED_BACKOFF
+from mesosctl.runtime.agent.master_link import MAX_BACKOFF_SECONDS, REFUSED_BACKOFF_FACTOR
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
@@ -109,7 +109,7 @@ class Agent:
             )
         except OSError as error:
             if isinstance(error, ConnectionRefusedError):
-                self._limit = min(self._limit, REFUSED_BACKOFF * BACKOFF_SECONDS)
+                self._limit = min(self._limit, REFUSED_BACKOFF_FACTOR * BACKOFF_SECONDS)
             self.come()
 
     @cached_property

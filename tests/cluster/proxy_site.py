@@ -144,7 +144,7 @@ def _gate(world: Site, tinyproxy_port: int) -> Iterator[socketserver.ThreadingTC
                     b"Content-Length: 0\r\nConnection: close\r\n\r\n"
                 )
                 return
-            if proxy_trial.TARGET in lines[0]:  # tinyproxy would ask this machine's name server
+            if proxy_trial.TEST_HOST_NAME in lines[0]:  # tinyproxy would ask this machine's name server
                 self.request.sendall(b"HTTP/1.1 503 No such name\r\nContent-Length: 0\r\n\r\n")
                 return
             with socket.create_connection(("127.0.0.1", tinyproxy_port)) as proxy:

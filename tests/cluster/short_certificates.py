@@ -11,6 +11,6 @@ from mesosctl import cli
 from mesosctl.security import certificates, vault
 
 if __name__ == "__main__":
-    certificates.VALID = timedelta(seconds=float(sys.argv[1]) - time.time())
+    certificates.HOST_CERTIFICATE_LIFETIME = timedelta(seconds=float(sys.argv[1]) - time.time())
     vault.RENEW_BEFORE_EXPIRY = timedelta(0)
     cli.main(sys.argv[2:])

@@ -15,7 +15,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.lab.load import NGINX, load
-from mesosctl.tasks.docker.live_restore import DROP_IN, SCRIPT
+from mesosctl.tasks.docker.live_restore import DROP_IN, SHUTDOWN_SCRIPT
 from mesosctl.tasks.record.revision import RECORD
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import released
@@ -172,5 +172,5 @@ def test_reset_gives_docker_its_settings_back(cluster, databases):
     cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name)
 
     assert json.loads(cluster.sh("h1", f"cat {DAEMON_JSON}")) == json.loads(OPERATORS_SETTINGS)
-    cluster.sh("h1", f"[ ! -e {DROP_IN} ] && [ ! -e {SCRIPT} ]")
-    assert SCRIPT not in cluster.sh("h1", "systemctl show -p ExecStop docker")
+    cluster.sh("h1", f"[ ! -e {DROP_IN} ] && [ ! -e {SHUTDOWN_SCRIPT} ]")
+    assert SHUTDOWN_SCRIPT not in cluster.sh("h1", "systemctl show -p ExecStop docker")

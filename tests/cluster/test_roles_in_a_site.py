@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from mesosctl.ansible.variables import NAME
+from mesosctl.ansible.variables import DEFAULT_CLUSTER_NAME
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import state_home
 from tests.cluster.conftest import Cluster
@@ -89,7 +89,7 @@ class Repository:
     def play(self, *arguments: str, playbook: str = "mesosctl.cluster.site", works: bool = True) -> str:
         """The log of a playbook, which must contain no secret."""
         log = self.ansible("ansible-playbook", playbook, "-vvvv", "--diff", *arguments, works=works)
-        assert_no_secret(log, state_home() / NAME, PROXY_PASSWORD)
+        assert_no_secret(log, state_home() / DEFAULT_CLUSTER_NAME, PROXY_PASSWORD)
         return log
 
     def export(self) -> None:
@@ -249,6 +249,6 @@ def test_what_an_earlier_release_gave_an_unrelated_host_can_be_taken_back(site: 
     stray = {"address": site.cluster.lab.host("h3").address, "roles": ["agent"]}
     site.cluster.edit(lambda document: document["hosts"].update(h3={**stray, "ssh": document["hosts"]["h1"]["ssh"]}))
     site.cluster.mesosctl("hosts", "trust", "--yes")
-    site.cluster.mesosctl("reset", "--limit", "h3", "--yes-really", NAME)
+    site.cluster.mesosctl("reset", "--limit", "h3", "--yes-really", DEFAULT_CLUSTER_NAME)
 
     assert (site.files("h3"), site.process_of("h3", "docker")) == untouched

@@ -84,7 +84,7 @@ def test_only_the_public_routes_answer_without_a_login(site: Site) -> None:
             for route in routes_of(site, port)
             if site.ask(None, route["method"].replace("*", "GET"), route["example"], port=port)[0] != 401
         }
-        assert answering == PUBLIC[program] == verified.PUBLIC[Role(program)]
+        assert answering == PUBLIC[program] == verified.PUBLIC_ROUTES[Role(program)]
 
 
 def test_verify_names_the_routes_that_need_no_login(site: Site) -> None:
@@ -127,7 +127,7 @@ def test_only_administrators_see_secrets(site: Site) -> None:
     site.executor("/shop/web")
 
     def everything(who: str) -> str:
-        views = [site.ask(who, "GET", path) for path in (*rights.VIEWS, f"{site.agent}/state")]
+        views = [site.ask(who, "GET", path) for path in (*rights.READ_ONLY_ROUTES, f"{site.agent}/state")]
         calls = [
             site.call(who, base, name) for base in ("", site.agent) for name in rights.READING_CALLS - {"SUBSCRIBE"}
         ]

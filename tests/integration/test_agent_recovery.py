@@ -21,9 +21,9 @@ import msgspec
 import pytest
 
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.log_rotation import LOGGER
+from mesosctl.runtime.agent.log_rotation import LOGROTATE_MODULE
 from mesosctl.runtime.agent.recovery import iter_sandboxed_processes
 from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
@@ -197,7 +197,7 @@ def test_reset_ends_executors_that_wait_for_a_stopped_agent(site: Site) -> None:
     work_dir = str(site.folder / "work")
     assert '"recovery_timeout":3144960000.0' in next(site.meta.rglob("run.info")).read_text()
 
-    stopped = Configured(flags={"work_dir": work_dir})
+    stopped = ServiceConfiguration(flags={"work_dir": work_dir})
     functions = task_functions(replace(make_typical_facts("debian"), init="script", mesos=MesosFacts(agent=stopped)))
     without_services = "unit() { :; }; task_containers() { :; }"
     subprocess.run(["sh", "-c", f"{functions}\n{without_services}\nend_agent"], check=True)
@@ -487,9 +487,14 @@ def test_leaving_for_good(site: Site) -> None:
 def test_disk_space_comes_back(site: Site) -> None:
     """The sandbox of what ended goes, the output of what runs is bounded."""
     parameters = [{"key": "max_stdout_size", "value": "1KB"}, {"key": "logrotate_stdout_options", "value": "rotate 1"}]
-    module = {"name": LOGGER, "parameters": parameters}
+    module = {"name": LOGROTATE_MODULE, "parameters": parameters}
     modules = json.dumps({"libraries": [{"modules": [module]}]})
-    site.start("--gc_delay=1ms", "--disk_watch_interval=100ms", f"--container_logger={LOGGER}", f"--modules={modules}")
+    site.start(
+        "--gc_delay=1ms",
+        "--disk_watch_interval=100ms",
+        f"--container_logger={LOGROTATE_MODULE}",
+        f"--modules={modules}",
+    )
     site.run("a", "true")
     site.master.states_until("FINISHED", "a")
     site.running("b", "while sleep 0.05; do printf %0200d 7; done")

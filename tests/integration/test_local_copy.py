@@ -19,7 +19,7 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import ExitCode
 from mesosctl.operations.storage import local_copy, volume_file
-from mesosctl.operations.storage.local_copy import LocalCopy, NoCopy
+from mesosctl.operations.storage.local_copy import CopyError, LocalCopy
 from mesosctl.operations.storage.volume_data import read_volume
 from mesosctl.operations.storage.volume_reading import VolumeReader
 from mesosctl.shared.disk_space import COPY_PREFIX, DiskSpace
@@ -148,7 +148,7 @@ def test_a_copy_yields_to_another_writer(store: Store, disk: Path) -> None:
         next(stream)
         with filled_to(disk, 0.87):
             eventually(lambda: not folders(disk))
-        with pytest.raises(NoCopy, match="filling up"):
+        with pytest.raises(CopyError, match="filling up"):
             list(stream)
     until_gone(disk, before)
 
@@ -167,7 +167,7 @@ def test_a_volume_that_has_outgrown_the_room_is_not_copied(store: Store, tmp_pat
     ):
         copy.measure()
         Path(volume.path, "newer").write_bytes(b"x" * 3 * ROWS)
-        with pytest.raises(NoCopy):
+        with pytest.raises(CopyError):
             copy.make()
         assert not folders(disk)
 
@@ -191,9 +191,9 @@ def test_a_copy_goes_when_its_client_falls_silent(store: Store, disk: Path, monk
         time.sleep(4)  # a slow reader is not a silent one
         assert folders(disk)
 
-        with copy._ordering:
+        with copy._order_lock:
             until_gone(disk, before)
-        with pytest.raises(NoCopy, match="silent"):
+        with pytest.raises(CopyError, match="silent"):
             list(stream)
 
 

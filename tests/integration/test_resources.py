@@ -23,7 +23,7 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
 from mesosctl.model.report import Status
-from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, read
+from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, parse_answer
 from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import (
@@ -64,7 +64,7 @@ class Box:
         done = self.lab.exec("h1", [self.shell, "-s"], stdin=text.encode())
         reader = ResultReader(resources, NONCE, mask=str)
         for line in done.stdout.decode().splitlines():
-            reader.line(line)
+            reader.read_line(line)
         assert reader.failed or reader.locked or reader.complete, done.stderr.decode()
         assert not done.stderr or reader.failed, done.stderr.decode()
         return reader
@@ -79,7 +79,7 @@ class Box:
             process.stdin.write(compile_program(resources, mode, nonce=NONCE, step_timeout=300))
             process.stdin.close()
             for line in process.stdout:
-                reader.line(line.rstrip("\n"))
+                reader.read_line(line.rstrip("\n"))
         assert reader.complete, reader.failed
 
     def statuses(self, resources: Sequence[Resource], mode: Mode, **options: object) -> list[str]:
@@ -735,7 +735,7 @@ def test_packages_get_another_version_and_others_keep_theirs(box: Box, source: N
         head = render_script("operations/upgrade/package_versions.sh", {"manager": "apt", "wanted": "ours="})
         for line in box.sh(assemble([TELL, head], nonce="x", write=False)).splitlines():
             answer.add_line(line)
-        return read(answer)
+        return parse_answer(answer)
 
     box.statuses([OURS], APPLY)
     package = "cd /srv/t/packages" + OWN_SOURCE.partition("cd /srv/t/packages")[2].partition("package ours")[0]

@@ -26,7 +26,7 @@ from mesosctl.resources.program import assemble
 from mesosctl.transport import TransportError, own_login
 from mesosctl.transport import session as session_module
 from mesosctl.transport.prompts import share_prompts
-from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport, WithoutOperatorKey
+from mesosctl.transport.ssh import SingleKeyTransport, SshConnection, SshTransport, TransportWithoutClusterKey
 from tests import processes
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
 from tests.integration.transports import Open, failure, key, make_sshd, output, refusal, transport
@@ -103,7 +103,7 @@ class TestTypedSecrets:
         host = sshd.host("h", user="mctl-free")
         with typing("pw"):
             output(transport(), host)
-            only_key = OnlyKey(make_cluster(tmp_path / "state", host), make_key(tmp_path / "other"))
+            only_key = SingleKeyTransport(make_cluster(tmp_path / "state", host), make_key(tmp_path / "other"))
             assert failure(only_key, host).cause == "authentication"
 
     def test_a_default_key_with_a_passphrase(self, transport: Open, sshd: Sshd, key: Path, tmp_path: Path) -> None:
@@ -238,7 +238,7 @@ class TestLogin:
         transport().connect(host).close()
         for without in (
             SshTransport(replace(cluster, hardening=Hardening(restrict_node_key=True))),
-            WithoutOperatorKey(cluster),
+            TransportWithoutClusterKey(cluster),
         ):
             assert "there is no usable key" in failure(without, host).what
 
@@ -253,7 +253,7 @@ class TestLogin:
         assert "ssh-keygen" not in failure(transport(), host).fix, "another machine may be behind this port"
 
         shutil.copy(f"{server.key}.pub", tmp_path / "ssh_host_ed25519_key.pub")
-        monkeypatch.setattr(own_login, "HOST_KEYS", tmp_path)
+        monkeypatch.setattr(own_login, "HOST_KEY_FOLDER", tmp_path)
         for count in (2, 1):  # the second time, the key exists
             commands = [line for line in failure(transport(), host).fix.splitlines() if "ssh-keygen" in line]
             assert len(commands) == count
@@ -599,7 +599,7 @@ class TestSharedShell:
     def test_a_forced_command_that_reads_its_input_is_named(
         self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("mesosctl.transport.shell.GREETING", 0.2)
+        monkeypatch.setattr("mesosctl.transport.shell.START_TIMEOUT_SECONDS", 0.2)
         host = make_sshd("forced", options="ForceCommand cat").host("h", key=key)
         with pytest.raises(TransportError) as caught:
             self.output(transport(host).connect(host), "echo hello")
@@ -921,9 +921,9 @@ class TestLoss:
         monkeypatch: pytest.MonkeyPatch,
         program: str,
     ) -> None:
-        monkeypatch.setattr(session_module, "PING", 0.5)
-        monkeypatch.setattr(session_module, "STALL", 2.0)
-        monkeypatch.setattr("mesosctl.transport.sockets.STALL", 2.0)
+        monkeypatch.setattr(session_module, "PING_AFTER_SECONDS", 0.5)
+        monkeypatch.setattr(session_module, "STALL_SECONDS", 2.0)
+        monkeypatch.setattr("mesosctl.transport.sockets.STALL_SECONDS", 2.0)
         server = make_sshd("one")
         host = server.host("h", key=key)
         connection = transport(host).connect(host)
@@ -938,8 +938,8 @@ class TestLoss:
     def test_silent_program_on_a_live_host(
         self, transport: Open, sshd: Sshd, key: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr(session_module, "PING", 0.3)
-        monkeypatch.setattr(session_module, "STALL", 3.0)
+        monkeypatch.setattr(session_module, "PING_AFTER_SECONDS", 0.3)
+        monkeypatch.setattr(session_module, "STALL_SECONDS", 3.0)
         host = sshd.host("h", key=key)
         assert output(transport(host), host, "sleep 4.5; echo done") == ["done"]
 

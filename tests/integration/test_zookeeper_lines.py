@@ -215,6 +215,6 @@ def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: 
     server.start("3.9", with_tls=False)
     server.wait_until_ready()
     assert TRUST not in server.command_line()
-    assert not (server.data / snapshots.NOTE).exists()
+    assert not (server.data / snapshots.MARKER).exists()
     with server.client() as client:
         assert client.get("/mesos/log/replicas/1")[0] == b"kept"

@@ -119,13 +119,13 @@ class Bench:
     def adopt(self, executor: ExecutorRecord) -> None:
         self.adopted.append(executor)
 
-    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+    def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         pass
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
         return []
 
-    def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+    def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self.kept = now
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:

@@ -7,7 +7,7 @@ import gzip
 import json
 from pathlib import Path
 
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.dependents import after, listing
 from mesosctl.security import vault
@@ -116,7 +116,9 @@ class FakeWorkload:
 
     def _install(self, host):
         services = frozenset(component.service for component in components.list_components(host))
-        marathon = Configured(runtime="bundled", flags={"secret_keys": "keys"}) if "marathon" in services else None
+        marathon = (
+            ServiceConfiguration(runtime="bundled", flags={"secret_keys": "keys"}) if "marathon" in services else None
+        )
         fake = self.hosts[host.name]
         fake.facts = dataclasses.replace(
             fake.facts, enabled=services, started=services, running=services, mesos=MesosFacts(marathon=marathon)

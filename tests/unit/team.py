@@ -23,7 +23,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.users import parse_users
 from mesosctl.operations.access import users
 from mesosctl.operations.backup import control_machine
-from mesosctl.resources.types import Block, Command, File, Service, is_shared
+from mesosctl.resources.types import Block, Command, File, Service, concerns_foreign_service
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.identity import PATH as IDENTITY
 from mesosctl.tasks.mesos import logins
@@ -70,7 +70,7 @@ class RememberingHosts(FakeHosts):
 
     def _program(self, name, resources, *arguments, **options):
         """Two stages declare Docker's service differently, which a fake host would take for a change each time."""
-        own = [replace(item, name="reload of docker") if is_shared(item) else item for item in resources]
+        own = [replace(item, name="reload of docker") if concerns_foreign_service(item) else item for item in resources]
         return super()._program(name, own, *arguments, **options)
 
     def _gather(self, cluster, host, *arguments, **options):
@@ -171,7 +171,7 @@ class Team:
         # No ZooKeeper runs on fake hosts, so the only data could be on the server that is down.
         checks = [check for check in safety_checks.CHECKS if not check.name.startswith("ZooKeeper")]
         monkeypatch.setattr(safety_checks, "CHECKS", checks)
-        monkeypatch.setattr(users, "_require_logins", Mock())
+        monkeypatch.setattr(users, "_require_logins_support", Mock())
         monkeypatch.setattr(users, "STEP", replace(users.STEP, resources=logins.resources))
         self.anna, self.ben, self.ci = (Machine(folder / name, monkeypatch) for name in ("anna", "ben", "ci"))
         self.machines = (self.anna, self.ben, self.ci)

@@ -25,9 +25,9 @@ from mesosctl.operations.access.revocation import KEY_ACCEPTED
 from mesosctl.operations.base import Plan
 from mesosctl.support.text import host_list
 
-NAMES_SHOWN = 60
+HOST_LIST_WIDTH = 60
 """The most characters that a list of host names may take in a message."""
-needless_yes = click.option(
+ignored_yes_option = click.option(
     "-y", "--yes", is_flag=True, expose_value=False, help="For scripts; nothing is asked anyway."
 )
 """A --yes that has no effect, for commands that never ask. It lets a script pass --yes to every command."""
@@ -46,7 +46,7 @@ def keys() -> None:
 @keys.command()
 @inventory_option
 @dry_run_option
-@needless_yes
+@ignored_yes_option
 @run_options
 def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Create the keys if they do not exist, and install them on the hosts.
@@ -60,7 +60,7 @@ def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
 @keys.command()
 @inventory_option
 @dry_run_option
-@needless_yes
+@ignored_yes_option
 @run_options
 def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Replace both keys with new ones, without locking you out.
@@ -84,7 +84,7 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
         if not (outcome and report and report.failed):
             return
 
-        failed = host_list(report.failures, NAMES_SHOWN)
+        failed = host_list(report.failures, HOST_LIST_WIDTH)
         are_new_keys_in_use = outcome.adopted
         if are_new_keys_in_use:
             # KEY_ACCEPTED means that a host still has an old key in a line of authorized_keys that mesosctl does not

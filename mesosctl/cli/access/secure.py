@@ -35,7 +35,7 @@ from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
 from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, list_unrotated_passwords
 
-EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
+EXPORT_ADVICE = "mesosctl state export FILE, to keep a copy of the new keys"
 """The next step that is suggested after new keys have been created."""
 
 
@@ -101,7 +101,7 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
             for line in format_login_hints(replace(self.cluster, secure=True)):
                 echo(line, wrap=True)
             has_new_keys = self.makes_keys and not self.dry_run
-            echo(f"\nNext: {EXPORT if has_new_keys else 'mesosctl status'}", wrap=True)
+            echo(f"\nNext: {EXPORT_ADVICE if has_new_keys else 'mesosctl status'}", wrap=True)
 
     def exit_code(self, plan: SecurePlan, outcome: Rotated | None) -> ExitCode:
         if report := self._get_report(plan, outcome):

@@ -29,7 +29,7 @@ COMMANDS = {
     "exec": "exec:exec_",
 }
 """The `module:attribute` in this package that defines each subcommand."""
-ELSEWHERE = {
+FOREIGN_COMMANDS = {
     **dict.fromkeys(("delete", "remove", "rm", "down"), "destroy"),
     **dict.fromkeys(("create", "deploy", "up"), "apply"),
     **dict.fromkeys(("get", "ls", "ps"), "list"),
@@ -62,8 +62,8 @@ class _AppGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        if args and args[0] in ELSEWHERE and not ctx.resilient_parsing:
-            ctx.fail(f"there is no command {args[0]}; did you mean {ELSEWHERE[args[0]]}?")
+        if args and args[0] in FOREIGN_COMMANDS and not ctx.resilient_parsing:
+            ctx.fail(f"there is no command {args[0]}; did you mean {FOREIGN_COMMANDS[args[0]]}?")
         return super().resolve_command(ctx, args)
 
 

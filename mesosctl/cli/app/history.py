@@ -16,14 +16,14 @@ from mesosctl.cli.connection import connection_options, id_argument
 from mesosctl.cli.output.times import format_age
 from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import format_contrast
+from mesosctl.inspection.apps.diff import format_old_and_new
 from mesosctl.inspection.apps.history import AppPast, SpecVersion, fetch_history
 
 if TYPE_CHECKING:
     from mesosctl.clients.answers import EventAnswer
 
 
-MOST_DIFFERENCES = 5
+MAX_LINES_PER_VERSION = 5
 """The most lines of changed fields that the table shows for one version."""
 
 
@@ -58,10 +58,10 @@ def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
     """Yield the table rows of one version. The first has all columns, and each further row only a changed field."""
     # `now` is the field's value in the preceding version, and `wanted` its value in this one.
     lines = [
-        f"{change.field}: {' → '.join(format_contrast(change.now, change.wanted))}" for change in version.differences
+        f"{change.field}: {' → '.join(format_old_and_new(change.now, change.wanted))}" for change in version.differences
     ]
-    if len(lines) > MOST_DIFFERENCES:
-        shown = MOST_DIFFERENCES - 1
+    if len(lines) > MAX_LINES_PER_VERSION:
+        shown = MAX_LINES_PER_VERSION - 1
         lines[shown:] = [f"and {len(lines) - shown} more fields"]
 
     # `version.change` is a word such as `created` or `restarted`, or "" if the preceding version is no longer stored.

@@ -20,7 +20,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.details import AppDetails, fetch_details, fetch_stored_version, list_version_names
 from mesosctl.shared.marathon_model.single_instance import MAY_RUN_TWICE, NEVER_TWICE
 
-COLOURS = {
+STATUS_COLOURS = {
     "running": "green",
     "deploying": "yellow",
     "waiting": "yellow",
@@ -72,7 +72,7 @@ def _make_document(app: AppDetails) -> dict[str, object]:
 def _show_details(app: AppDetails) -> None:
     """Print an app's status, URLs, volumes, warnings, problems and instances, and finally its definition."""
     state = app.state
-    echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=COLOURS.get(state.status))
+    echo(f"{state.id}  {state.status}, {state.summary}", escape=True, colour=STATUS_COLOURS.get(state.status))
     echo(f"version {state.version}{format_ago(state.version)}", escape=True)
 
     # `app.access` tells how the app is reached, and where its volumes are.
@@ -109,7 +109,7 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
     if state.cause and state.waiting and cause_is_waiting:
         echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
     elif state.cause and state.status != "unserved":  # the warnings already say why an app is unserved
-        echo(f"{state.status}: {state.cause}", escape=True, colour=COLOURS.get(state.status))
+        echo(f"{state.status}: {state.cause}", escape=True, colour=STATUS_COLOURS.get(state.status))
 
     if state.failure:
         echo(f"last failure: {state.failure}", escape=True, colour="red")

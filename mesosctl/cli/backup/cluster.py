@@ -66,14 +66,22 @@ from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, Sa
 from mesosctl.operations.recovery.apps.operation import RestoreApps
 from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
-from mesosctl.shared.disk_space import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import list_some, plural, printable
 
-LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "empty-volumes", "lost-features", "gained-rights", "split-data")
+ACCEPTABLE_LOSSES = (
+    "lost-apps",
+    "lost-settings",
+    "lost-volumes",
+    "empty-volumes",
+    "lost-features",
+    "gained-rights",
+    "split-data",
+)
 """The ids that `restore --accept` takes. Each names a kind of loss that would otherwise make the command refuse."""
-OF_EACH_APP = "*"
+ALL_SELECTED_APPS = "*"
 """The value that `--replace-volume` has if it is given without an app. It stands for every app selected by `--app`."""
-AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
+ADVICE_AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
@@ -130,7 +138,9 @@ def backup(
     if not selection:
         content_lines += _describe_omitted_volumes(archive)
         save = saving.SaveFile(file, archive, ask_passphrase)
-        return perform_locally(save, SaveView(file, lambda plan: content_lines, AFTER_BACKUP), yes=yes, dry_run=dry_run)
+        return perform_locally(
+            save, SaveView(file, lambda plan: content_lines, ADVICE_AFTER_BACKUP), yes=yes, dry_run=dry_run
+        )
 
     treat_termination_as_interrupt()
     operation = BackUpWithVolumes(
@@ -143,7 +153,9 @@ def backup(
         replaces=replaces_file,
         meter=show_transfer_progress,
     )
-    view = SaveVolumesView(file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], AFTER_BACKUP, operation)
+    view = SaveVolumesView(
+        file, lambda plan: [*content_lines, *_describe_volume_plan(plan)], ADVICE_AFTER_BACKUP, operation
+    )
     return session.perform(operation, view, yes=yes, dry_run=dry_run)
 
 
@@ -206,7 +218,7 @@ def _describe_volume(volume: SavedVolume) -> str:
 )
 @click.option(
     "--accept",
-    type=click.Choice(LOSSES),
+    type=click.Choice(ACCEPTABLE_LOSSES),
     multiple=True,
     help="Replace apps, secrets or settings of the masters, or release volumes, that the backup does not have; "
     "start apps empty that a partial backup lacks; or accept what differs on another Mesos.",
@@ -216,7 +228,7 @@ def _describe_volume(volume: SavedVolume) -> str:
     "replaced",
     multiple=True,
     is_flag=False,
-    flag_value=OF_EACH_APP,
+    flag_value=ALL_SELECTED_APPS,
     metavar="[APP]",
     help="Fill the volumes of an app, pod or group even if they still exist; their contents are set aside. "
     "Without APP: those of each --app.",
@@ -251,7 +263,7 @@ def restore(
 
     To restore the keys and the inventory, use `mesosctl state import FILE`.
     """
-    if OF_EACH_APP in replaced and not apps:
+    if ALL_SELECTED_APPS in replaced and not apps:
         raise UsageError("--replace-volume needs an app", fix="add --app ID, or name one: --replace-volume APP")
     # An unset variable in a script must not select all apps.
     if not all(name.strip() for name in apps):
@@ -283,7 +295,7 @@ def restore(
                 data=data,
                 made=archive.made,
                 selection=apps,
-                replaced=["/" if name == OF_EACH_APP else name for name in replaced],
+                replaced=["/" if name == ALL_SELECTED_APPS else name for name in replaced],
                 keys=secret_keys.extract_keys(archive),
                 saved=saved_volumes,
                 registries=control_machine.list_registry_names(archive),
@@ -387,12 +399,12 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
 def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
     """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence.
 
-    `TOO_FULL` says that the data may be deleted at once, because the disk has no room for a trash.
+    `TOO_FULL_FOR_TRASH` says that the data may be deleted at once, because the disk has no room for a trash.
     """
     if not plan.has_trash:
         return "will be set aside"
     if not plan.trash_keeps_replaced(volume.app):
-        return TOO_FULL
+        return TOO_FULL_FOR_TRASH
     return f"will go to the trash{plan.trash_caveat(volume.app)}"
 
 

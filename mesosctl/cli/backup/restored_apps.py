@@ -39,7 +39,12 @@ from mesosctl.inspection.empty_volumes import describe_loss
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.recovery.apps.comeback import Comeback, Obstacle
-from mesosctl.operations.recovery.apps.operation import ELSEWHERE, AppPlan, PreviousData, RestoreAppsPlan
+from mesosctl.operations.recovery.apps.operation import (
+    RESTORE_ELSEWHERE_OPTIONS,
+    AppPlan,
+    PreviousData,
+    RestoreAppsPlan,
+)
 from mesosctl.operations.recovery.apps.refill import RefillPlan
 from mesosctl.operations.recovery.apps.secrets import SecretState
 from mesosctl.shared.marathon_model.answers.verdict import Code
@@ -48,13 +53,13 @@ from mesosctl.support.text import list_some, plural, printable
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
 
-_SECRETS = {
+_SECRET_FATES = {
     SecretState.MISSING: "is missing, and will get the backup's value",
     SecretState.DIFFERS: "differs from the backup's, and will keep its current value",
     SecretState.UNKNOWN: "cannot be compared with the backup's, and will keep its current value",
 }
 """For each state of a secret, the end of the sentence "the secret NAME …"."""
-_OBSTACLES = {
+_OBSTACLE_REASONS = {
     Obstacle.NO_DATA: "the backup lacks the data of its volumes",
     Obstacle.NO_AGENT: "its constraints allow none of this cluster's agents",
     Obstacle.OTHER_MESOS: "this cluster's agents cannot run it as it is",
@@ -145,7 +150,7 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
         if secret.state is not SecretState.SAME:
             colour = None if secret.state is SecretState.MISSING else "yellow"
             advice = f". {_advise_on_mismatched_secret(secret.name)}" if secret.name in plan.mismatched_secrets else ""
-            yield click.style(f"the secret {secret.name} {_SECRETS[secret.state]}{advice}", fg=colour)
+            yield click.style(f"the secret {secret.name} {_SECRET_FATES[secret.state]}{advice}", fg=colour)
 
     # The endangered entries of the trash may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.endangered)
@@ -178,7 +183,7 @@ def _describe_comeback(comeback: Comeback) -> Iterator[str]:
     state = "is left from a restore that did not finish" if comeback.exists else "is missing"
     subject = f"{comeback.id} {state}, and will come back"
     if comeback.obstacle:
-        yield click.style(f"{subject} scaled to 0, because {_OBSTACLES[comeback.obstacle]}", fg="yellow")
+        yield click.style(f"{subject} scaled to 0, because {_OBSTACLE_REASONS[comeback.obstacle]}", fg="yellow")
     else:
         yield f"{subject} with {plural(comeback.instances, 'instance')}"
     for port in comeback.taken_ports:
@@ -191,7 +196,7 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
     if app.loss:
         yield click.style(describe_loss(app.loss), fg="yellow")
     for site in (instance.site for instance in app.unavailable if instance.site):
-        advice = f"; if that host is lost, add {ELSEWHERE}" if app.saved.instances else ""
+        advice = f"; if that host is lost, add {RESTORE_ELSEWHERE_OPTIONS}" if app.saved.instances else ""
         yield click.style(f"{id}: no agent reports its volume on {printable(site.host)}{advice}", fg="yellow")
 
     if app.refill:

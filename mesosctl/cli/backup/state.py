@@ -21,7 +21,7 @@ from mesosctl.cli.perform import perform_locally
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.view import View
 from mesosctl.errors import ExitCode
-from mesosctl.inventory.find import DEFAULT, VARIABLE
+from mesosctl.inventory.find import DEFAULT_FILE_NAME, INVENTORY_VARIABLE
 from mesosctl.operations.backup import saving
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.operations.backup.control_machine import PERSONAL_KEY
@@ -63,7 +63,7 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     "--inventory",
     metavar="FILE",
     type=click.Path(dir_okay=False, path_type=Path),
-    help=f"Where to write the inventory. Default: ${VARIABLE} or ./{DEFAULT}.",
+    help=f"Where to write the inventory. Default: ${INVENTORY_VARIABLE} or ./{DEFAULT_FILE_NAME}.",
 )
 @accept_option
 @file_options
@@ -76,7 +76,7 @@ def import_(
     passwords that are unrelated to this machine's. This machine keeps its own operator's key if it has one.
     """
     archive, _ = open_backup(file, passphrase)
-    target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
+    target = inventory or Path(os.environ.get(INVENTORY_VARIABLE) or DEFAULT_FILE_NAME)
     view = StateImportView(file, archive, target)
     return perform_locally(ImportState(archive, target, accepted), view, yes=yes, dry_run=dry_run)
 

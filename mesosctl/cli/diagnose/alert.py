@@ -49,11 +49,11 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
         raise KeyboardInterrupt
 
     test = AlertTest(deliveries, run.report)
-    render(test, options.output, text=_show, document=_document)
+    render(test, options.output, text=_show_deliveries, document=_make_document)
     return ExitCode.OK if test.has_passed else ExitCode.FAILED
 
 
-def _document(test: AlertTest) -> Fields:
+def _make_document(test: AlertTest) -> Fields:
     return {
         "cluster": test.report.cluster,
         "ok": test.has_passed,
@@ -62,7 +62,7 @@ def _document(test: AlertTest) -> Fields:
     }
 
 
-def _show(test: AlertTest) -> None:
+def _show_deliveries(test: AlertTest) -> None:
     for delivery in test.deliveries:
         result = click.style("delivered", fg="green") if delivery.delivered else click.style("failed: ", fg="red")
         echo(wrap_text(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))

@@ -18,8 +18,8 @@ from mesosctl.cli.screen import echo
 from mesosctl.problems import catalogue
 from mesosctl.problems.ids import Declaration, IdKind
 
-_LINK = re.compile(r"\[([^\]]+)\]\([^)]+\)")
-_MEANINGS = {IdKind.PREFLIGHT: "What is checked", IdKind.REFUSAL: "Why it is refused"}
+_MARKDOWN_LINK = re.compile(r"\[([^\]]+)\]\([^)]+\)")
+_MEANING_HEADINGS = {IdKind.PREFLIGHT: "What is checked", IdKind.REFUSAL: "Why it is refused"}
 
 
 @click.command(short_help="Explain the id of a check, a refusal or a failure.")
@@ -48,13 +48,13 @@ def explain(id: str | None) -> None:
 def _print_declaration(declaration: Declaration) -> None:
     """Print the explanation of one problem. Markdown links in it are reduced to their text."""
     fields = {
-        _MEANINGS.get(declaration.kind, "Meaning"): declaration.meaning,
+        _MEANING_HEADINGS.get(declaration.kind, "Meaning"): declaration.meaning,
         "How it works": declaration.method,
         "What to do": declaration.advice,
     }
     for heading, text in fields.items():
         if text:
-            _print_paragraph(_LINK.sub(r"\1", f"{heading}: {text}"))
+            _print_paragraph(_MARKDOWN_LINK.sub(r"\1", f"{heading}: {text}"))
     if declaration.aliases:
         _print_paragraph(f"Ids of this problem: {', '.join((*declaration.ids, *declaration.aliases))}")
 

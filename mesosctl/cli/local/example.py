@@ -8,7 +8,7 @@ import click
 
 from mesosctl.cli.screen import echo
 
-FOLDER = "distribution/prefix/marathon/examples"
+EXAMPLES_FOLDER = "distribution/prefix/marathon/examples"
 """The folder of the example apps, within the package. They are also installed on hosts, next to Marathon."""
 EXAMPLES = {
     "hello": "A shell command that writes to its log.",
@@ -33,4 +33,4 @@ def example(name: str | None) -> None:
 
         echo(EXAMPLE, nl=False)
     else:
-        echo(importlib.resources.files("mesosctl").joinpath(FOLDER, f"{name}.json").read_text(), nl=False)
+        echo(importlib.resources.files("mesosctl").joinpath(EXAMPLES_FOLDER, f"{name}.json").read_text(), nl=False)

@@ -42,7 +42,7 @@ class _LabGroup(click.Group):
                 formatter.write_dl(rows)
 
 
-WITHOUT_PASSWORDS = (
+NO_PASSWORDS_NOTE = (
     "note: this inventory has no passwords, so every account of this machine will be able to run commands as root on "
     "the hosts. For passwords and TLS, add `defaults: 2` before the first bootstrap."
 )
@@ -145,7 +145,7 @@ def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
         echo(f"up: {names}; the inventory is {inventory}")
     else:
         echo(new_lab.read_inventory(), nl=False)
-    echo(WITHOUT_PASSWORDS, err=True)
+    echo(NO_PASSWORDS_NOTE, err=True)
 
 
 @lab.command("list")

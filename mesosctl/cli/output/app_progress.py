@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from mesosctl.clients.state import AppState
 
-BAR = 20
+BAR_WIDTH = 20
 """The width of an app's progress bar, in characters."""
 
 
@@ -203,7 +203,7 @@ def _draw_bar(app: AppState) -> RenderableType:
     ):
         # Round the running total instead of each part, so that the rounding errors do not add up.
         counted += count
-        width = min(BAR, round(BAR * counted / total)) - drawn
+        width = min(BAR_WIDTH, round(BAR_WIDTH * counted / total)) - drawn
         text.append(mark * max(width, 0), style=style)
         drawn += max(width, 0)
-    return text.append("·" * (BAR - drawn), style="bright_black")
+    return text.append("·" * (BAR_WIDTH - drawn), style="bright_black")

@@ -21,8 +21,8 @@ from mesosctl.cli.screen import wrap_message, wrap_text
 from mesosctl.model.report import Report, Result, Status
 from mesosctl.support.text import plural
 
-CHANGES = (Status.PENDING, Status.CHANGED)
-COLOURS = {
+CHANGE_STATUSES = (Status.PENDING, Status.CHANGED)
+STATUS_COLOURS = {
     Status.OK: "green",
     Status.CHANGED: "yellow",
     Status.PENDING: "yellow",
@@ -30,7 +30,7 @@ COLOURS = {
     Status.SKIPPED: "bright_black",
 }
 DIFF_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
-LISTED = 12
+MAX_LISTED_ADDITIONS = 12
 """If a plan has more additions than this, the overview counts them instead of listing them."""
 
 
@@ -66,7 +66,7 @@ def format_overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     """
     by_stage = _sort_stages(group_changes(report, diffs=False), titles)
     addition_count = sum(bool(get_added_kind(change.result)) for changes in by_stage.values() for change in changes)
-    if addition_count <= LISTED:
+    if addition_count <= MAX_LISTED_ADDITIONS:
         yield from format_changes(report, titles, diffs=False)
         return
 
@@ -136,7 +136,7 @@ def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHost
     for name, host in report.hosts.items():
         for stage in host.stages:
             for result in stage.results:
-                if result.status in CHANGES:
+                if result.status in CHANGE_STATUSES:
                     changes = stages.setdefault(stage.stage, {})
                     shown = result if diffs else replace(result, diff="")
                     changes.setdefault(shown, ChangeOnHosts(shown)).hosts.append(name)

@@ -19,7 +19,7 @@ from mesosctl.operations.access.host_trust import KeyDecision, KeyVerdict, Trust
 from mesosctl.support.text import host_ranges
 from mesosctl.transport.host_key_scan import HostKeyScan
 
-ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
+FINGERPRINT_COMMAND = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
 """The command with which an operator can read the true fingerprint on a host's console."""
 
 
@@ -43,7 +43,7 @@ def confirm_keys(plan: TrustPlan) -> None:
     """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if they are not."""
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
-    commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_get_algorithm(key.type)) for key in keys)
+    commands = dict.fromkeys(FINGERPRINT_COMMAND.format(algorithm=_get_algorithm(key.type)) for key in keys)
     instructions = "\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands])
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
     questions.confirm(question, preface=instructions, declined="no key was stored")

@@ -12,7 +12,7 @@ from mesosctl.problems import Severity
 from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED
 from mesosctl.support.text import host_list
 
-MOST_APPS = 20
+MAX_LISTED_APPS = 20
 """How many troubled apps are listed at most."""
 
 
@@ -26,13 +26,13 @@ def format_troubled_apps(status: ClusterStatus) -> Iterator[str]:
         counts = {status_word: sum(app.status == status_word for app in apps) for status_word in TROUBLED}
         yield f"Apps: {', '.join(f'{count} {status_word}' for status_word, count in counts.items() if count)}"
 
-    for app in apps[:MOST_APPS]:
+    for app in apps[:MAX_LISTED_APPS]:
         status_word = click.style(app.status, fg="yellow" if app.status == "waiting" else "red")
         name = f"{app.id} (pod)" if app.kind == "pod" else app.id
         running = f"{app.instances.running_or_old} of {app.instances.desired} running"
         yield f"  {name} is {status_word}, {running}: {app.message}"
-    if len(apps) > MOST_APPS:
-        yield f"  and {len(apps) - MOST_APPS} more; --output json lists all"
+    if len(apps) > MAX_LISTED_APPS:
+        yield f"  and {len(apps) - MAX_LISTED_APPS} more; --output json lists all"
 
 
 def format_expiry_notices(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from mesosctl.cli.screen import Fields, echo
-from mesosctl.inspection.ssh_keys import KeyList, KeyPlace, ListedKey, Section
+from mesosctl.inspection.ssh_keys import KeyList, KeyOccurrence, ListedKey, Section
 from mesosctl.support.text import host_list, list_some
 
-NAMES_SHOWN = 60
+HOST_LIST_WIDTH = 60
 """The most characters that a list of host names may take in a line."""
 
 
@@ -54,15 +54,15 @@ def list_warnings(listing: KeyList, cluster: str) -> Iterator[str]:
     search = listing.search
     for cause in dict.fromkeys(failure.cause for failure in search.failures.values()):
         hosts = [name for name, failure in search.failures.items() if failure.cause == cause]
-        yield f"warning: the keys on {host_list(hosts, NAMES_SHOWN)} are not listed: {cause}"
+        yield f"warning: the keys on {host_list(hosts, HOST_LIST_WIDTH)} are not listed: {cause}"
     for name, accounts in search.unsearched.items():
         yield f"warning: the keys of {list_some(accounts, 'accounts')} on {name} could not be read"
     if search.commands:
-        hosts_text = host_list(search.commands, NAMES_SHOWN)
+        hosts_text = host_list(search.commands, HOST_LIST_WIDTH)
         yield f"note: on {hosts_text}, sshd also gets keys from its AuthorizedKeysCommand; those are not listed"
 
 
-def _describe_places(places: Sequence[KeyPlace]) -> Iterator[str]:
+def _describe_places(places: Sequence[KeyOccurrence]) -> Iterator[str]:
     """Yield a line for each account and file that has a key, with the hosts on which it does."""
     hosts_by_place: dict[tuple[str, str], list[str]] = {}
     for place in places:
@@ -74,10 +74,10 @@ def _describe_places(places: Sequence[KeyPlace]) -> Iterator[str]:
         hosts_by_place.setdefault((place.account, file), []).append(place.host)
 
     for (account, file), hosts in hosts_by_place.items():
-        yield f"for {account} on {host_list(dict.fromkeys(hosts), NAMES_SHOWN)}: {file}"
+        yield f"for {account} on {host_list(dict.fromkeys(hosts), HOST_LIST_WIDTH)}: {file}"
 
 
-def _build_place_document(place: KeyPlace) -> Fields:
+def _build_place_document(place: KeyOccurrence) -> Fields:
     return {
         "host": place.host,
         "account": place.account,

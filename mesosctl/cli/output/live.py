@@ -22,15 +22,15 @@ from rich.text import Text
 from mesosctl.cli import keyboard
 from mesosctl.model.report import HostFailure, Result, Status
 
-PER_SECOND = 6
+REFRESHES_PER_SECOND = 6
 """How many times a second the table is redrawn."""
-FRAME = 5
+RESERVED_LINES = 5
 """How many lines of the terminal are not available for hosts: the title, the header, blank lines, and a spare one."""
 GAP = 2
 """The number of spaces between two columns."""
 STEP_WIDTH = 26
 """How many characters are reserved for the last column, which shows the step that a host is working on."""
-SLOWEST = 8
+MAX_SLOW_HOSTS = 8
 """How many busy hosts are listed at most below the counts of a large cluster."""
 
 
@@ -111,7 +111,7 @@ def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
 
     def show() -> None:
         # Create a new Live each time. One that is restarted would erase as many lines as it had drawn before.
-        table = Live(get_renderable=view.draw, console=console, refresh_per_second=PER_SECOND, transient=True)
+        table = Live(get_renderable=view.draw, console=console, refresh_per_second=REFRESHES_PER_SECOND, transient=True)
         active_table.enter_context(table)
 
     @contextmanager
@@ -135,7 +135,7 @@ class LiveView:
 
     def draw(self) -> RenderableType:
         rows = dict(self._board.rows)
-        is_too_tall = len(rows) > self._console.height - FRAME
+        is_too_tall = len(rows) > self._console.height - RESERVED_LINES
         # The last line is empty, so that the terminal's echo of Ctrl-C does not disturb the table.
         return Group(
             self._draw_title(rows),
@@ -218,8 +218,8 @@ class LiveView:
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
 
         # The stages take a line each, and one more is blank.
-        room = self._console.height - FRAME - len(self._board.stages) - 1
-        return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, SLOWEST)))
+        room = self._console.height - RESERVED_LINES - len(self._board.stages) - 1
+        return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, MAX_SLOW_HOSTS)))
 
     def _draw_slowest_hosts(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
         """Yield a line for each of the hosts that have been in their stage longest, at most `room` of them."""

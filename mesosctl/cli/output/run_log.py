@@ -17,7 +17,7 @@ from dataclasses import replace
 
 import click
 
-from mesosctl.cli.output.changes import CHANGES, COLOURS, format_stage_heading
+from mesosctl.cli.output.changes import CHANGE_STATUSES, STATUS_COLOURS, format_stage_heading
 from mesosctl.cli.output.phrases import describe_change, format_on_hosts, get_added_kind
 from mesosctl.cli.screen import echo, wrap_message
 from mesosctl.engine.run import FACTS_STAGE
@@ -28,9 +28,9 @@ from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES, Stage
 
 TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
-SLOW_STEP = 5.0
+SLOW_STEP_SECONDS = 5.0
 """Seconds after which a step that is still running gets a line, so that a log shows what a run is waiting for."""
-COUNTED_FROM = 3
+MIN_FILES_TO_COUNT = 3
 """If at least this many files are new in one directory, they are counted instead of listed."""
 
 
@@ -74,7 +74,7 @@ class StageLog:
         self._end_step(host)
         self._steps[host] = resource
         if resource not in self._timers:
-            timer = threading.Timer(SLOW_STEP, self._report_slow, args=[resource])
+            timer = threading.Timer(SLOW_STEP_SECONDS, self._report_slow, args=[resource])
             self._timers[resource] = timer
             timer.daemon = True
             timer.start()
@@ -82,7 +82,7 @@ class StageLog:
     def result(self, host: str, stage: str, result: Result) -> None:
         self.stage_started(stage, [host])
         self._end_step(host)
-        if result.status in CHANGES:
+        if result.status in CHANGE_STATUSES:
             self._changes.setdefault(replace(result, diff=""), set()).add(host)
 
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None:
@@ -137,7 +137,7 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
     # Only a group of new files can have several members, so only a real directory is ever printed.
     for (common_directory, _), results in groups.items():
         on_hosts = format_hosts(changes[results[0]])
-        if len(results) >= COUNTED_FROM:
+        if len(results) >= MIN_FILES_TO_COUNT:
             yield f"created {len(results)} files in {common_directory} {on_hosts}"
         else:
             yield from (f"{describe_change(result)} {on_hosts}" for result in results)
@@ -185,7 +185,7 @@ def _format_failure(host: str, stage: str, failure: HostFailure) -> str:
 
 
 def _colour_status(status: Status) -> str:
-    return click.style(str(status), fg=COLOURS[status])
+    return click.style(str(status), fg=STATUS_COLOURS[status])
 
 
 def log_line(line: str) -> None:

@@ -18,7 +18,7 @@ from mesosctl.operations.apps.base import P, R
 from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
 from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 
-_STORED = {
+_SET_MESSAGES = {
     "create": "Created the secret {}.",
     "update": "Replaced the secret {}.",
     "none": "The secret {} already has this value.",
@@ -56,7 +56,7 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
             echo(f"{self._name} would be {'replaced' if plan.replaced else 'created'}", escape=True)
 
     def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
-        echo(_STORED[outcome.change].format(self._name), escape=True)
+        echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
         self._show_outdated(outcome.secret)
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:

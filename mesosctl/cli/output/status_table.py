@@ -33,12 +33,12 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 _MODE_WIDTH = 12
 _HOST_LIST_WIDTH = 60
-DOWN = ("unreachable", "refused", "timeout", "connection-lost")
+CAUSES_SHOWN_AS_DOWN = ("unreachable", "refused", "timeout", "connection-lost")
 """The causes of failure for which a host is shown as down.
 
 After any other failure, such as a missing password, the host may be perfectly well, and is shown as unknown.
 """
-COMMAND = "    mesosctl "
+COMMAND_PREFIX = "    mesosctl "
 """The prefix of a line with a command for the user to copy. Such a line is never wrapped."""
 
 
@@ -53,7 +53,7 @@ def show_status(cluster: Cluster, status: ClusterStatus) -> None:
             *_format_summary(cluster, status),
         ]
     for line in lines:
-        echo(line if line.startswith(COMMAND) else wrap_text(line))
+        echo(line if line.startswith(COMMAND_PREFIX) else wrap_text(line))
 
 
 def list_unprotected_ports(cluster: Cluster) -> list[int]:
@@ -83,7 +83,11 @@ def _format_service_table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             yield f"{line}{_format_mode(host, service.name)}{_format_restarts(service)}".rstrip()
 
         if host.failure:
-            state = click.style("down", fg="red") if host.failure.cause in DOWN else click.style("unknown", fg="yellow")
+            state = (
+                click.style("down", fg="red")
+                if host.failure.cause in CAUSES_SHOWN_AS_DOWN
+                else click.style("unknown", fg="yellow")
+            )
             yield f"{host.host:<{name_width}}{'':<{service_width}}{state}: {host.failure.cause}"
         elif not host.services:
             yield f"{host.host:<{name_width}}{'-':<{service_width}}up"
@@ -132,7 +136,9 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     """
     yield ""
     failed_hosts = frozenset(host.host for host in status.hosts if host.failure)
-    unknown_hosts = {host.host for host in status.hosts if host.failure and host.failure.cause not in DOWN}
+    unknown_hosts = {
+        host.host for host in status.hosts if host.failure and host.failure.cause not in CAUSES_SHOWN_AS_DOWN
+    }
     for component in COMPONENTS:
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(failed_hosts)
@@ -185,7 +191,9 @@ def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) ->
 
     There is one command for each host through which the connections go.
     """
-    is_default_inventory = Path(os.environ.get(find.VARIABLE) or find.DEFAULT).resolve() == cluster.path.resolve()
+    is_default_inventory = (
+        Path(os.environ.get(find.INVENTORY_VARIABLE) or find.DEFAULT_FILE_NAME).resolve() == cluster.path.resolve()
+    )
     inventory = [] if is_default_inventory else ["-i", str(cluster.path)]
 
     for via_host in dict.fromkeys(page.via for page in pages):
@@ -193,7 +201,7 @@ def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) ->
         titles_and_urls = " and ".join(f"{page.title} at {page.url}" for page in pages_via_host)
         forwardings = [word for page in pages_via_host for word in ("-L", page.forwarding)]
         yield f"To open {titles_and_urls} through SSH, keep this running:"
-        yield COMMAND + shlex.join(["ssh", *inventory, via_host, "-N", *forwardings])
+        yield COMMAND_PREFIX + shlex.join(["ssh", *inventory, via_host, "-N", *forwardings])
 
 
 def format_login_hints(cluster: Cluster) -> Iterator[str]:

@@ -24,14 +24,14 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output.changes import COLOURS
+from mesosctl.cli.output.changes import STATUS_COLOURS
 from mesosctl.cli.screen import echo, render, screen
 from mesosctl.errors import ExitCode
 from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
 from mesosctl.support.text import format_duration, host_list, plural
 
-UNLIMITED = 100_000
+_UNLIMITED_HEIGHT = 100_000
 """The height that is assumed if the output is not a terminal."""
 MESSAGE_LINES = 6
 """How many of the last lines of a failure's message are shown after its first line."""
@@ -51,7 +51,7 @@ def show_summary(report: Report, options: RunOptions, *, with_text: bool = True)
 def show_text(report: Report) -> None:
     """Print the summary as text, shortened to the terminal's height."""
     size = shutil.get_terminal_size((100, 40))
-    height = size.lines if screen.stream.isatty() else UNLIMITED
+    height = size.lines if screen.stream.isatty() else _UNLIMITED_HEIGHT
     echo("\n".join(format_summary(report, size.columns, height)), wrap=True)
 
 
@@ -170,7 +170,7 @@ def _format_counts(report: Report, width: int) -> list[str]:
     table = ["", "".join(f"{status:>9}" for status in statuses) + "  hosts"]
     for counts, hosts in hosts_by_counts.items():
         cells = (
-            click.style(f"{count or '-':>9}", fg=COLOURS[status] if count else None)
+            click.style(f"{count or '-':>9}", fg=STATUS_COLOURS[status] if count else None)
             for count, status in zip(counts, statuses, strict=True)
         )
         table.append("".join(cells) + "  " + host_list(hosts, hosts_width))

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 import click
 
 from mesosctl.operations.storage.fill_cost import EndangeredEntry
-from mesosctl.shared.disk_space import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import format_duration, host_list, plural, printable
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_by
         return (
             f"will go to the trash, unless the new data take more than {format_byte_size(volume.room_until_deletion)}"
         )
-    return click.style(TOO_FULL, fg="red")
+    return click.style(TOO_FULL_FOR_TRASH, fg="red")
 
 
 def format_endangered_entry(endangered: EndangeredEntry) -> str:

@@ -15,7 +15,7 @@ REDRAW_SECONDS = 0.2
 """The time between two updates of the progress line on a terminal."""
 LINE_SECONDS = 10.0
 """The time between two lines of progress if standard error is not a terminal."""
-START_OVER = "\r\x1b[K"
+ERASE_LINE = "\r\x1b[K"
 """Moves the cursor to the start of the line, and erases the line."""
 
 
@@ -39,13 +39,13 @@ def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callabl
         total = f" of about {format_byte_size(expected)}" if expected else ""
         speed = format_byte_size(round(transferred_bytes / (now - began)))
         line = printable(f"  {title}: {format_byte_size(transferred_bytes)}{total}, {speed}/s")
-        _write(START_OVER + line if is_terminal else f"{line}\n")
+        _write(ERASE_LINE + line if is_terminal else f"{line}\n")
 
     try:
         yield show
     finally:
         if is_terminal:
-            _write(START_OVER)
+            _write(ERASE_LINE)
 
 
 def describe_pause_length(copies_locally: bool) -> str:

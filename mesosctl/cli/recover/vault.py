@@ -27,7 +27,7 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.access.secure import Rotated
-from mesosctl.operations.recovery.recover_vault import KEPT, RecoverSecrets, RecoveryPlan
+from mesosctl.operations.recovery.recover_vault import REPLACED_VAULT_SUFFIX, RecoverSecrets, RecoveryPlan
 from mesosctl.support.text import host_list, plural
 
 
@@ -77,9 +77,13 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
                 f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.",
                 wrap=True,
             )
-        # This machine has a secrets file that is not the cluster's. `KEPT` is the suffix of the backup copy.
+        # This machine has a secrets file that is not the cluster's. `REPLACED_VAULT_SUFFIX` is the suffix of the backup
+        # copy.
         if plan.replaces:
-            echo(f"That file currently has different ones. They will be kept as {path.name}{KEPT}.", wrap=True)
+            echo(
+                f"That file currently has different ones. They will be kept as {path.name}{REPLACED_VAULT_SUFFIX}.",
+                wrap=True,
+            )
 
         if plan.unreachable:
             echo(

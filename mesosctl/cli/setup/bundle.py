@@ -186,24 +186,24 @@ class Ticker:
     """
 
     def __init__(self) -> None:
-        self._lively = can_draw_live(sys.stderr)
-        self._last = ""
+        self._is_live = can_draw_live(sys.stderr)
+        self._last_item = ""
 
     def __call__(self, what: str, arrived: int, total: int) -> None:
         """Show that `what` is being fetched. `arrived` and `total` are in bytes, and `total` is 0 if it is unknown."""
-        if self._lively:
+        if self._is_live:
             size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
             echo(f"\r\033[K{what}{size} …", nl=False, err=True)
-        elif what != self._last:
+        elif what != self._last_item:
             size = f" ({total / 1e6:.0f} MB)" if total else ""
             echo(f"{what}{size} …", err=True)
-        self._last = what
+        self._last_item = what
 
     def end(self) -> None:
         """Erase the progress line, so that other output can follow."""
-        if self._lively and self._last:
+        if self._is_live and self._last_item:
             echo("\r\033[K", nl=False, err=True)
-        self._last = ""
+        self._last_item = ""
 
 
 def _detect_host_systems(inventory: Path) -> list[TargetSystem]:

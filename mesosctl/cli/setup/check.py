@@ -97,11 +97,11 @@ def _make_document(session: Session, findings: Sequence[Problem]) -> dict[str, o
     return {
         "cluster": session.cluster.name,
         "ok": have_passed(findings),
-        "findings": [_as_finding(finding) for finding in findings],
+        "findings": [_make_finding_document(finding) for finding in findings],
     }
 
 
-def _as_finding(finding: Problem) -> dict[str, str]:
+def _make_finding_document(finding: Problem) -> dict[str, str]:
     return {
         "check": get_check_id(finding),
         "host": finding.hosts[0] if finding.hosts else "",

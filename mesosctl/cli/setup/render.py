@@ -19,7 +19,7 @@ from mesosctl.inventory.edition_choice import describe_assumption
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster
-from mesosctl.operations.setup.file_trees import SHARED, FileTrees, write_files
+from mesosctl.operations.setup.file_trees import SHARED_FOLDER, FileTrees, write_files
 from mesosctl.support.text import plural
 from mesosctl.tasks.proxy import advice as proxy_advice
 from mesosctl.tasks.safety_checks.authority import has_secrets
@@ -56,7 +56,7 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
 def _print_result(trees: FileTrees) -> None:
     echo(f"{trees.count} files for {plural(len(trees.by_host), 'host')} were written to {trees.directory}")
     if trees.shared:
-        echo(f"large files that are the same on all hosts are in {trees.directory / SHARED}")
+        echo(f"large files that are the same on all hosts are in {trees.directory / SHARED_FOLDER}")
 
 
 def _make_document(family: str, trees: FileTrees) -> Fields:

@@ -50,7 +50,7 @@ def take_over(
 
     # An argument of the form NAME=ADDRESS means that the operator has chosen the host's name.
     surveyed_hosts = [
-        takeover.Read(target, named="=" in argument, survey=surveys[target.name])
+        takeover.SurveyedHost(target, named="=" in argument, survey=surveys[target.name])
         for target, argument in zip(given_hosts, arguments, strict=True)
     ]
     draft, unread_hosts = takeover.draft_inventory(surveyed_hosts, name, key_file)
@@ -72,7 +72,7 @@ def take_over(
 
 
 def _show_findings(
-    draft: Draft, unread_hosts: Sequence[takeover.Other], given_hosts: Sequence[GivenHost], written: str
+    draft: Draft, unread_hosts: Sequence[takeover.UnsurveyedHost], given_hosts: Sequence[GivenHost], written: str
 ) -> None:
     """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
 
@@ -99,7 +99,7 @@ def _show_findings(
 
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
-        for remark in draft.grouped:  # each distinct remark once, with its hosts
+        for remark in draft.remark_lines:  # each distinct remark once, with its hosts
             echo(f"  - {remark}", err=to_stderr)
 
     if draft.secrets:

@@ -51,7 +51,7 @@ from mesosctl.operations.storage.volume_transfer import (
 from mesosctl.operations.storage.volumes import (
     PurgeVolumes,
     RestoreVolume,
-    require_reports,
+    require_all_agents_answered,
 )
 from mesosctl.support.text import format_duration, host_list, printable
 from mesosctl.transport import server_time
@@ -107,7 +107,7 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     # Fail if an agent has not answered, but only after the other agents' volumes have been shown. The JSON output has
     # `fields` in either case.
     with reporting_errors(lambda: fields):
-        require_reports(holdings)
+        require_all_agents_answered(holdings)
     if not volumes:
         echo(f"{absolute(app)} has no persistent volumes" if app else "There are no persistent volumes")
     return conclude(ExitCode.OK, lambda: fields)

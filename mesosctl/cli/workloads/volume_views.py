@@ -33,7 +33,7 @@ from mesosctl.operations.storage.volumes import (
     PurgePlan,
     VolumeRestoration,
 )
-from mesosctl.shared.disk_space import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import plural, printable
 
 
@@ -137,14 +137,14 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
                 echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
         elif plan.pending:  # otherwise there is nothing to do
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
-            # `TOO_FULL` is the phrase for data that the trash cannot keep, because their disk is too full.
+            # `TOO_FULL_FOR_TRASH` is the phrase for data that the trash cannot keep, because their disk is too full.
             if not plan.entry.trash_keeps():
-                echo(f"  until then it {TOO_FULL}")
+                echo(f"  until then it {TOO_FULL_FOR_TRASH}")
             elif caveat := plan.entry.trash_caveat():
                 echo(f"  until then it will stay in the trash{caveat}")
 
         for entry in plan.unclaimed:
-            fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL
+            fate = f"will stay in the trash{entry.trash_caveat()}" if entry.trash_keeps() else TOO_FULL_FOR_TRASH
             echo(f"  {describe_volume(entry)} will no longer wait for it, and {fate}")
 
     def show_result(self, plan: VolumeRestoration, outcome: Outcome | None) -> None:

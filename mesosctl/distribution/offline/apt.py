@@ -26,7 +26,7 @@ KEYRINGS = {
     "ubuntu": Path("/usr/share/keyrings/ubuntu-archive-keyring.gpg"),
 }
 PACKAGES_OF_KEYRINGS = {"debian": "debian-archive-keyring", "ubuntu": "ubuntu-keyring"}
-FIELDS = [
+INDEX_FIELDS = [
     "Package",
     "Version",
     "Architecture",
@@ -144,7 +144,7 @@ class AptRoot(PackageRoot):
             # apt writes a version's epoch into the file name, as in `name_1%3a2.0_amd64.deb`. The bundle omits it.
             name = re.sub(r"_\d+%3a", "_", path.name)
             files[name] = path
-            fields = "".join(f"{field}: {record[field]}\n" for field in FIELDS if field in record)
+            fields = "".join(f"{field}: {record[field]}\n" for field in INDEX_FIELDS if field in record)
             entries.append(f"{fields}Filename: ./{name}\nSize: {path.stat().st_size}\nSHA256: {digest}\n")
 
         index = self._root / self._system.index

@@ -21,13 +21,13 @@ from mesosctl.distribution.offline.contents import TargetSystem
 from mesosctl.distribution.offline.root import Download, PackageRoot, Progress, SignedRepository
 from mesosctl.errors import MesosctlError, RefusedError
 
-VARIABLES = Path("/etc/dnf/vars")
+DNF_VARIABLES_DIR = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
 """The file name of an rpm in a bundle, as an rpm query format.
 
 It is independent of the repository's file name, and can also be derived from a row of dnf's transaction table.
 """
-ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
+TRANSACTION_ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
 """Matches a row of dnf's transaction table: name, architecture, version, repository and size.
 
 After a long value, dnf continues the row on the next line.
@@ -64,9 +64,9 @@ class DnfRoot(PackageRoot):
             repositories.write(file, space_around_delimiters=False)
 
         self._installation = self._work / "root"
-        if VARIABLES.is_dir():
+        if DNF_VARIABLES_DIR.is_dir():
             skip_platform_variables = shutil.ignore_patterns("releasever", "arch", "basearch")
-            shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
+            shutil.copytree(DNF_VARIABLES_DIR, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
 
     def list_package_groups(self) -> list[Sequence[str]]:
         """Return all packages as one group, so that dnf resolves their dependencies together.
@@ -213,7 +213,7 @@ def parse_transaction_table(output: str) -> set[Download]:
     table = re.split(r"(?m)^Skipping ", output)[0]
     return {
         Download(f"{name}-{version}.{architecture}.rpm", int(float(size) * UNITS[unit]))
-        for name, architecture, version, size, unit in ROW.findall(table)
+        for name, architecture, version, size, unit in TRANSACTION_ROW.findall(table)
     }
 
 

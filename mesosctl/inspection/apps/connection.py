@@ -85,8 +85,8 @@ class ClusterConnection(ClusterApis):
         self._user = selection.user
         self._ask_password = ask_password
         self._find_dev = find_dev
-        self._catching_up = threading.Lock()
-        self._newest: DeclaredCluster | None = None
+        self._refresh_lock = threading.Lock()
+        self._refreshed_cluster: DeclaredCluster | None = None
 
         url = find_marathon(selection.url) or self._find_dev_url()
         super().__init__(None, url=url, ca_file=selection.ca_file, via_ssh=selection.via_ssh)
@@ -145,15 +145,15 @@ class ClusterConnection(ClusterApis):
 
         reload = functools.partial(load_inventory, cluster.path, require_secrets=self._via_ssh, uses_proxy=False)
         # Several threads may get here at once, because the agents are contacted in parallel.
-        with self._catching_up:
-            if not self._newest:
+        with self._refresh_lock:
+            if not self._refreshed_cluster:
                 # If the state folder belongs to another cluster with the same name, ours first gets a new folder.
                 has_new_folder = bool(separate_state_folder(cluster))
                 catch_up(reload() if has_new_folder else cluster)  # fetches the secrets into the state folder
                 # Reload even if the fetch has failed, because a parallel command may have stored the secrets in the
                 # meantime.
-                self._newest = reload()
-            return self._newest
+                self._refreshed_cluster = reload()
+            return self._refreshed_cluster
 
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
         """Return a new client for `url` if the cluster's CA was rotated from another machine, or else None.

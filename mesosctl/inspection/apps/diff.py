@@ -114,7 +114,7 @@ def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
     return f"{shown} (changed)" if is_masked and has_changed else shown
 
 
-def format_contrast(before: object, after: object) -> tuple[str, str]:
+def format_old_and_new(before: object, after: object) -> tuple[str, str]:
     """Format the old and the new value of a field, so that both fit on one line.
 
     Long values are truncated in such a way that their first difference stays visible.

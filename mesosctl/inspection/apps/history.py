@@ -15,7 +15,7 @@ from itertools import pairwise, zip_longest
 from typing import Any
 
 from mesosctl.clients import specs
-from mesosctl.clients.answers import EventAnswer, ShownSpec, Spec, Verbatim
+from mesosctl.clients.answers import AppOrPod, EventAnswer, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
@@ -82,7 +82,7 @@ class VersionHistory:
     Each definition takes a request, so it is fetched on demand.
     """
 
-    def __init__(self, marathon: MarathonClient, present: ShownSpec) -> None:
+    def __init__(self, marathon: MarathonClient, present: AppOrPod) -> None:
         self._marathon = marathon
         self._present = present.spec
         self._definitions: dict[str, Spec] = {}

@@ -20,7 +20,7 @@ from mesosctl.transport import TransportError
 Write = Callable[[str, str], None]
 """Receives the name of a stream ("stdout" or "stderr") and the next piece of its text."""
 
-EVERY = 0.25
+POLL_SECONDS = 0.25
 """The seconds between two polls."""
 OUTAGE_SECONDS = 120.0
 """How long Marathon may be unreachable or without a leader before the command gives up."""
@@ -48,7 +48,7 @@ class RunOutput:
         """How many bytes have been read, by task id and stream."""
         self._done: set[str] = set()
         """The ids of the tasks whose output has been read to its end."""
-        self._told = ""
+        self._last_message = ""
 
     def follow(self, run_id: str) -> RunStatus:
         """Copy the run's output until the run has finished, and return its final status.
@@ -71,7 +71,7 @@ class RunOutput:
                     return run
                 if run.message and (run.tasks or answered_at - began_at > _QUIET_SECONDS):
                     self._tell_once(run.message)
-            time.sleep(EVERY)
+            time.sleep(POLL_SECONDS)
 
     def copy_new_output(self, task: str) -> None:
         """Write whatever is new in a task's stdout and stderr since the last call. Raises MarathonError."""
@@ -109,6 +109,6 @@ class RunOutput:
                 self._done.add(task.id)
 
     def _tell_once(self, text: str) -> None:
-        if text != self._told:
-            self._told = text
+        if text != self._last_message:
+            self._last_message = text
             self._tell(text)

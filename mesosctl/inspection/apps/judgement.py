@@ -27,7 +27,7 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, Ur
 
 _DEFAULT_INTERVAL, _DEFAULT_DELAY = 60, 15
 """Marathon's defaults for the seconds between two health checks, and before the first one that an agent runs."""
-_ABOUT_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
+_REASONS_IN_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
 """The reasons for an unserved URL that lie with the app's tasks, and not with its labels."""
 
 
@@ -100,12 +100,12 @@ class Judgement:
         If the user knows that the app's labels cannot be served, only the faults of its tasks count.
         """
         urls = app.required_urls(UrlState.NOT_SERVED)
-        return [url for url in urls if url.reason in _ABOUT_TASKS] if app.id in self._known_unserved else urls
+        return [url for url in urls if url.reason in _REASONS_IN_TASKS] if app.id in self._known_unserved else urls
 
 
 def has_unservable_labels(app: AppState) -> bool:
     """Return whether the app's labels request a URL that is not served, and that new instances would not fix."""
-    return any(url.reason not in _ABOUT_TASKS for url in app.required_urls(UrlState.NOT_SERVED))
+    return any(url.reason not in _REASONS_IN_TASKS for url in app.required_urls(UrlState.NOT_SERVED))
 
 
 class _SymptomObserver:
@@ -117,16 +117,16 @@ class _SymptomObserver:
     def __init__(self, definitions: Mapping[str, Spec], clock: Callable[[], float]) -> None:
         self._definitions = definitions
         self._clock = clock
-        self._since: dict[tuple[str, ...], float] = {}
+        self._first_seen: dict[tuple[str, ...], float] = {}
         """When each symptom of the current snapshot first appeared, by the symptom's key."""
-        self._earlier: dict[tuple[str, ...], float] = {}
+        self._previous_first_seen: dict[tuple[str, ...], float] = {}
         """The same for the previous snapshot."""
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
         """The task id and time of each crash that has been seen, by app id."""
 
     def observe(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
         """Return the symptoms of each app in the next snapshot, by app id."""
-        self._earlier, self._since = self._since, {}
+        self._previous_first_seen, self._first_seen = self._first_seen, {}
         # Start all durations over after an outage, because a new leader needs time for offers and health checks again.
         if snapshot.outage:
             return {}
@@ -144,8 +144,8 @@ class _SymptomObserver:
 
     def _track_duration(self, *symptom: str) -> float:
         """Record that the symptom with this key is present, and return for how many seconds it has been."""
-        self._since[symptom] = self._earlier.get(symptom, self._clock())
-        return self._clock() - self._since[symptom]
+        self._first_seen[symptom] = self._previous_first_seen.get(symptom, self._clock())
+        return self._clock() - self._first_seen[symptom]
 
     def _observe_crashes(self, snapshot: Snapshot, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom with the number of crashes, if a task of the app has failed."""

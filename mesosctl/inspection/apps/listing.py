@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mesosctl.clients import specs
-from mesosctl.clients.answers import Document, ShownSpec, Spec
-from mesosctl.clients.marathon import STATE
+from mesosctl.clients.answers import AppOrPod, Document, Spec
+from mesosctl.clients.marathon import APP_STATE_PARTS
 from mesosctl.clients.state import AppState, build_states
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.support.frozen import frozen
@@ -33,7 +33,7 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     Either filter may be None. The order is otherwise Marathon's.
     """
     marathon = connection.marathon
-    apps = marathon.apps(label=label, id=part, embed=STATE)  # `embed` adds each app's tasks and other state
+    apps = marathon.apps(label=label, id=part, embed=APP_STATE_PARTS)  # `embed` adds each app's tasks and other state
     pods = [pod for pod in marathon.pods() if (part or "").lower() in pod.id]
     if label:
         pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
@@ -42,7 +42,7 @@ def list_apps(connection: ClusterConnection, *, label: str | None, part: str | N
     return [_make_row(workload, states_by_id[workload.id]) for workload in (*apps, *pods)]
 
 
-def _make_row(workload: ShownSpec, state: AppState) -> ListedApp:
+def _make_row(workload: AppOrPod, state: AppState) -> ListedApp:
     spec = workload.spec
     cpus, mem = _sum_resource(spec, "cpus"), _sum_resource(spec, "mem")
     return ListedApp(

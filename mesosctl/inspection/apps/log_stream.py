@@ -16,11 +16,11 @@ from mesosctl.inspection.apps.logs import STREAMS, FileTail, LogSource, TaskLogs
 from mesosctl.shared.marathon_model.answers.task_output import is_chatter
 from mesosctl.support.frozen import frozen
 
-EVERY = 1.0
+POLL_SECONDS = 1.0
 """Seconds between two checks of the files and of the instances."""
-PATIENCE = 5
+FAILURES_BEFORE_REPORT = 5
 """How many attempts in a row to read a file must fail before the error is reported."""
-_MARATHON = ""
+_MARATHON_KEY = ""
 """The key under which failures to reach Marathon itself are counted, in place of a task id."""
 
 
@@ -49,21 +49,21 @@ class LogStream:
         self._names = names
         self._part = part
         self._follows = follows
-        self._open: dict[LogSource, list[FileTail]] = {}
+        self._readers: dict[LogSource, list[FileTail]] = {}
         """The readers of the sources that are being read, one for each file name."""
         self._failures: Counter[str] = Counter()
         """The number of failed attempts in a row to read each task's files, by task id."""
 
         sources = self._list_sources()
         self._seen = {source.task.task for source in sources}
-        self._present = [source for source in sources if not source.ended]
+        self._running = [source for source in sources if not source.ended]
         crashed = [source for source in sources if source.crashed]
-        self._first = [*self._present, *crashed] or sources[:1]
+        self._initial_sources = [*self._running, *crashed] or sources[:1]
         """The sources to begin with: the running tasks and a recently crashed one, or else the latest that exited."""
 
     @property
     def is_empty(self) -> bool:
-        return not self._first
+        return not self._initial_sources
 
     @property
     def has_failed(self) -> bool:
@@ -71,7 +71,7 @@ class LogStream:
 
     def read_last_lines(self, count: int) -> Iterator[LogLines | MesosctlError]:
         """Yield the last `count` lines of each file of each task. The output of a crashed task comes at the end."""
-        for source in self._first:
+        for source in self._initial_sources:
             try:
                 for number, reader in enumerate(self._open_readers(source)):
                     lines = reader.last(count)
@@ -85,10 +85,10 @@ class LogStream:
                     yield add_advice(error)
                 # The sandbox of an ended task may have been deleted. If other tasks run, that does not make the command
                 # fail. Any other error counts as a failure that has already been reported.
-                if self._present and source.ended:
-                    self._open.pop(source, None)
+                if self._running and source.ended:
+                    self._readers.pop(source, None)
                 else:
-                    self._failures[source.task.task] = PATIENCE
+                    self._failures[source.task.task] = FAILURES_BEFORE_REPORT
 
     def follow_new_lines(self) -> Iterator[LogLines | MesosctlError]:
         """Yield new lines forever, also from tasks that start later. Call `read_last_lines` first."""
@@ -96,21 +96,21 @@ class LogStream:
             running = None
             try:
                 running = self._open_new_tasks()
-                del self._failures[_MARATHON]
+                del self._failures[_MARATHON_KEY]
             except MesosctlError as error:
-                yield from self._report_if_persistent(_MARATHON, error)
+                yield from self._report_if_persistent(_MARATHON_KEY, error)
 
-            for source in list(self._open):
+            for source in list(self._readers):
                 yield from self._read_new_lines(source)
                 # If the task has ended, close its files and yield their unfinished last lines.
                 if running is not None and source.task.task not in running:
-                    for number, reader in enumerate(self._open.pop(source)):
+                    for number, reader in enumerate(self._readers.pop(source)):
                         yield self._make_log_lines(source, number, reader.end())
-            time.sleep(EVERY)
+            time.sleep(POLL_SECONDS)
 
     def _read_new_lines(self, source: LogSource) -> Iterator[LogLines | MesosctlError]:
         try:
-            for number, reader in enumerate(self._open[source]):
+            for number, reader in enumerate(self._readers[source]):
                 yield self._make_log_lines(source, number, reader.more())
             del self._failures[source.task.task]
         except MesosctlError as error:
@@ -130,9 +130,9 @@ class LogStream:
         return [source for source in self._logs.list_sources(self._id) if self._part in source.task.task]
 
     def _open_readers(self, source: LogSource) -> list[FileTail]:
-        self._open[source] = [self._logs.open_file(self._id, source.task, name) for name in self._names]
+        self._readers[source] = [self._logs.open_file(self._id, source.task, name) for name in self._names]
         self._seen.add(source.task.task)
-        return self._open[source]
+        return self._readers[source]
 
     def _make_log_lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
         """Wrap lines from a file as `LogLines`, after removing the executor's own messages from stderr."""
@@ -141,7 +141,7 @@ class LogStream:
         if is_default_stderr:
             lines = [line for line in lines if not is_chatter(line)]
 
-        needs_label = self._follows or len(self._present) > 1 or (source.crashed and len(self._first) > 1)
+        needs_label = self._follows or len(self._running) > 1 or (source.crashed and len(self._initial_sources) > 1)
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
     def _report_if_persistent(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
@@ -150,5 +150,5 @@ class LogStream:
         The first failures are expected for a new task, because its agent learns of it later than Marathon does.
         """
         self._failures[task] += 1
-        if self._failures[task] == PATIENCE:
+        if self._failures[task] == FAILURES_BEFORE_REPORT:
             yield add_advice(error)

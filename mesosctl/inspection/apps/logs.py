@@ -90,7 +90,7 @@ class TaskLogs:
         self._marathon = marathon
         self._agents = agents
         self._direct = direct
-        self._is_served = False
+        self._reads_through_marathon = False
         """Whether files are read through Marathon. `list_sources` finds that out."""
 
     def list_sources(self, id: str) -> list[LogSource]:
@@ -100,7 +100,7 @@ class TaskLogs:
         app has no instances.
         """
         listed = self._marathon.log_sources(id)
-        self._is_served = listed is not None and not self._direct
+        self._reads_through_marathon = listed is not None and not self._direct
 
         try:
             state = specs.state_of(self._marathon, specs.fetch_app_or_pod(self._marathon, id))
@@ -129,8 +129,8 @@ class TaskLogs:
         def open_on_agent() -> Tail:
             return Tail(self._agents().connect_to_agent(task), task, name)
 
-        if self._is_served and name in STREAMS:
-            return _ServedTail(self._marathon, id, task, name, open_on_agent)
+        if self._reads_through_marathon and name in STREAMS:
+            return _MarathonTail(self._marathon, id, task, name, open_on_agent)
         return open_on_agent()
 
     def read_excerpt(self, id: str, instance: Instance) -> LogExcerpt:
@@ -165,7 +165,7 @@ def add_advice(error: MesosctlError) -> MesosctlError:
     return SandboxError(error.what, where=error.where, fix=fix)
 
 
-class _ServedTail:
+class _MarathonTail:
     """Reads a task's stdout or stderr through Marathon. It implements `FileTail`.
 
     If Marathon refuses the first request, it reads from the agent instead. That can happen when the agents require
@@ -176,11 +176,11 @@ class _ServedTail:
         self, marathon: MarathonClient, id: str, task: Instance, name: str, open_on_agent: Callable[[], Tail]
     ) -> None:
         self._read: Callable[..., LogPart] = lambda **position: marathon.log_part(id, task.task, name, **position)
-        self._at_agent = open_on_agent
-        self._agent: Tail | None = None
+        self._open_on_agent = open_on_agent
+        self._agent_tail: Tail | None = None
         """The reader on the agent, once Marathon has refused."""
         self._offset: int | None = None
-        self._rest = ""
+        self._unfinished_line = ""
 
     def last(self, lines: int) -> list[str]:
         try:
@@ -190,8 +190,8 @@ class _ServedTail:
 
     def more(self) -> list[str]:
         """Return the complete lines that have been added since the last call. Raises MarathonError."""
-        if self._agent:
-            return self._agent.more()
+        if self._agent_tail:
+            return self._agent_tail.more()
 
         lines: list[str] = []
         while True:
@@ -206,22 +206,22 @@ class _ServedTail:
                 raise
 
             if part.size < (self._offset or 0):  # the file was rotated
-                self._offset, self._rest = 0, ""
+                self._offset, self._unfinished_line = 0, ""
                 continue
             lines += self._consume_part(part)
             if not part.data or part.next_offset >= part.size:
                 return lines
 
     def end(self) -> list[str]:
-        rest, self._rest = self._rest, ""
-        if self._agent:
-            return self._agent.end()
+        rest, self._unfinished_line = self._unfinished_line, ""
+        if self._agent_tail:
+            return self._agent_tail.end()
         return [rest] if rest else []
 
     def _consume_part(self, part: LogPart) -> list[str]:
         """Advance past a piece of the file, and return the lines that it completes."""
         self._offset = part.next_offset
-        *lines, self._rest = (self._rest + part.data).split("\n")
+        *lines, self._unfinished_line = (self._unfinished_line + part.data).split("\n")
         return lines
 
     def _fall_back_to_agent(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
@@ -230,11 +230,11 @@ class _ServedTail:
         If the agent cannot be read either, raise Marathon's error, `refusal`.
         """
         try:
-            tail = self._at_agent()
+            tail = self._open_on_agent()
             lines = read(tail)
         except MesosctlError:
             raise refusal from None
-        self._agent = tail
+        self._agent_tail = tail
         return lines
 
 

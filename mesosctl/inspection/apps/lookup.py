@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from mesosctl.clients import specs
-from mesosctl.clients.answers import ShownSpec
+from mesosctl.clients.answers import AppOrPod
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
@@ -18,7 +18,7 @@ _MAX_SUGGESTED = 5
 """The most ids that one suggestion lists."""
 
 
-def find(connection: ClusterConnection, name: str) -> ShownSpec:
+def find(connection: ClusterConnection, name: str) -> AppOrPod:
     """Return the app or pod `name` as Marathon shows it. Raises NotFound, with a suggestion."""
     with suggesting(connection, absolute(name)):
         return specs.fetch_app_or_pod(connection.marathon, absolute(name))

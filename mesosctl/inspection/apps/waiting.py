@@ -14,16 +14,16 @@ from dataclasses import dataclass, field, replace
 
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import NotFound, Unavailable
-from mesosctl.clients.marathon import STATE, Deployment, MarathonClient
+from mesosctl.clients.marathon import APP_STATE_PARTS, Deployment, MarathonClient
 from mesosctl.clients.state import AppState, TaskFailure, build_states
 from mesosctl.errors import MesosctlError
 from mesosctl.shared.marathon_model.answers.ports import AppPort
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.transport import TransportError
 
-EVERY = 0.5
+POLL_SECONDS = 0.5
 """Seconds between two requests for the state."""
-GRACE = 10.0
+UNREADY_GRACE_SECONDS = 10.0
 """For how many seconds apps may be unready after their deployment has finished, before that is an error.
 
 This gives Marathon time to restart an instance that has just failed.
@@ -96,7 +96,7 @@ def fetch_app_states(
         return {}
 
     # One request fetches all the apps, by the common prefix of their ids. Any id that is not among them may be a pod.
-    workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
+    workloads = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*APP_STATE_PARTS, "readiness"))
     for id in set(ids) - {app.id for app in workloads}:
         with suppress(NotFound):
             workloads.append(marathon.pod(id))
@@ -166,13 +166,13 @@ def watch_deployments(
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
         if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
             return
-        if deployments and unready_seconds > GRACE:
+        if deployments and unready_seconds > UNREADY_GRACE_SECONDS:
             raise DeploymentError(
                 f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
             )
         if is_late:
             raise _make_timeout_error(snapshot, ids, deployments if watch.going_on else (), timeout, goal)
-        sleep(EVERY)
+        sleep(POLL_SECONDS)
 
 
 def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
@@ -207,7 +207,7 @@ class _Watch:
         self._marathon = marathon
         self._ids = ids
         self._deployments = deployments
-        self._gone = gone
+        self._awaits_destruction = gone
         self._versions: dict[str, str] | None = None
         """The version of each app at the first successful poll."""
         begun = min((deployment.version for deployment in deployments), default="")
@@ -243,7 +243,7 @@ class _Watch:
 
     def check_not_replaced(self, snapshot: Snapshot) -> None:
         """Raise DeploymentReplaced if an app has been destroyed, or has a new version, since the first poll."""
-        if not self._deployments or self._gone:
+        if not self._deployments or self._awaits_destruction:
             return
         for id, version in (self._versions or {}).items():
             if id not in snapshot.apps:
@@ -253,7 +253,7 @@ class _Watch:
 
     def has_reached_state(self, snapshot: Snapshot) -> bool:
         """Return whether all the apps are ready, or, when waiting for their destruction, whether none is left."""
-        if self._gone:
+        if self._awaits_destruction:
             return not snapshot.apps
         return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
 

@@ -13,7 +13,7 @@ from mesosctl.problems import Problem
 from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.safety_checks.network import (
-    OTHER_NETWORK,
+    OTHER_NETWORK_ADVICE,
     binds_address,
     explain_wrong_address,
     suggest_address_settings,
@@ -54,6 +54,7 @@ def check_docker_network(view: HostView) -> Problem:
     return view.error(
         "docker-network",
         f"Docker's network {clashes}, which the host cannot reach while Docker runs",
-        f"{OTHER_NETWORK}, drain the host, stop its other containers, and restart Docker; or remove that network if it "
+        f"{OTHER_NETWORK_ADVICE}, drain the host, stop its other containers, and restart Docker; "
+        "or remove that network if it "
         "is not the default bridge",
     )

@@ -15,7 +15,7 @@ from mesosctl.model import Cluster, Role, origins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.mesos.python import has_own_marathon
 
-_EXPLAINED = "docs/inventory.md#defaults says what that changes"
+_DOCS_HINT = "docs/inventory.md#defaults says what that changes"
 
 
 def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -46,7 +46,7 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         (),
         f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
         f"{_explain_finalizing(facts)}{secure_first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
-        f"{_EXPLAINED}{ingress_hint}",
+        f"{_DOCS_HINT}{ingress_hint}",
         severity=Severity.WARNING,
     )
 
@@ -66,7 +66,7 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
         (),
         "; ".join((present, f"edition {LATEST} also sets {', '.join(gained)}", *notes)),
         f"{_explain_finalizing(facts)}set `defaults: {LATEST}` and run mesosctl bootstrap, which restarts no task. "
-        f"{_EXPLAINED}",
+        f"{_DOCS_HINT}",
         severity=Severity.WARNING,
     )
 

@@ -11,7 +11,7 @@ import re
 import time
 from collections.abc import Iterator
 
-from mesosctl.engine.lock_holder import UNLOCK
+from mesosctl.engine.lock_holder import UNLOCK_ADVICE
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
@@ -71,7 +71,7 @@ def _check_lock(view: HostView) -> Problem:
     now = time.time() + view.facts.clock  # `clock` is the offset of the host's clock
     if expiry.isdigit() and int(expiry) > now:
         message = f"{owner} is working on it (run {run}), for at most another {int(expiry) - now:.0f} seconds"
-        return view.warning("lock", message, UNLOCK)
+        return view.warning("lock", message, UNLOCK_ADVICE)
     return view.ok(
         "lock", f"left by {owner} (run {run}), and expired: the next run will take it over" if run else "free"
     )

@@ -22,7 +22,7 @@ from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.network.hosts_file import has_line
 from mesosctl.tasks.ports import Port, list_listening_ports, list_outgoing_connections, port_advice
 
-CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
+CLOUD_INIT_ADVICE = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
 
 
 def check_network(view: HostView) -> Iterator[Problem]:
@@ -104,13 +104,15 @@ def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
         yield view.error(
             "names", f"{_format_first_few(dns_names)} cannot be resolved", "check its name server (/etc/resolv.conf)"
         )
-    elif lost := [name for name in unresolved if _is_installed(view, name)]:
-        fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
+    elif lost := [name for name in unresolved if _was_written_to_hosts_file(view, name)]:
+        fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (
+            f"; {CLOUD_INIT_ADVICE}" if is_rewritten else ""
+        )
         verb = "resolves" if len(lost) == 1 else "resolve"
         yield view.error("names", f"{_format_first_few(lost)} no longer {verb}", fix)
     elif is_rewritten:
         yield view.warning(
-            "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT
+            "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT_ADVICE
         )
     elif unresolved:
         yield view.ok("names", f"{len(unresolved)} names do not resolve yet; bootstrap will add them to /etc/hosts")
@@ -125,7 +127,7 @@ def _has_known_address(view: HostView, name: str) -> bool:
     return is_address(host.ip) or (name in view.everyone and bool(view.everyone[name].enabled))
 
 
-def _is_installed(view: HostView, name: str) -> bool:
+def _was_written_to_hosts_file(view: HostView, name: str) -> bool:
     """Whether bootstrap has already written the name into this host's /etc/hosts.
 
     That is so if both hosts are installed, because bootstrap writes the file before it enables any service.

@@ -21,9 +21,11 @@ from mesosctl.support.addresses import is_address
 from mesosctl.support.text import host_list
 from mesosctl.tasks.mesos import logins
 
-_WIDTH = 60
+_LIST_WIDTH = 60
 """The most characters that a list of names takes in a message."""
-_OWNERS = "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
+_FILE_OWNERS_NOTE = (
+    "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
+)
 """Added to advice that changes the Unix account of tasks, because existing files have the old owner."""
 
 # Each of these makes a warning of one check, from a message and a fix.
@@ -101,7 +103,7 @@ def _check_administrators(cluster: Cluster) -> Iterator[Problem]:
         ]
         yield _hardening_gap(
             "every credential of mesos.authentication.credentials is an administrator's, even a framework's"
-            + (f": {host_list(admins, _WIDTH)}" if admins else ""),
+            + (f": {host_list(admins, _LIST_WIDTH)}" if admins else ""),
             _advise_opt_in("admin_credentials", "[]") + "; list the credentials of people in it",
         )
 
@@ -123,11 +125,12 @@ def _check_task_accounts(cluster: Cluster) -> Iterator[Problem]:
     hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield _hardening_gap(
-            "apps run as root unless they set `user`", f"{_advise_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
+            "apps run as root unless they set `user`",
+            f"{_advise_opt_in('task_user', 'mesos-task')}. {_FILE_OWNERS_NOTE}",
         )
     if not hardening.group_users and cluster.can(Capability.TASK_SEPARATION):
         message = "the commands of all groups share an account, and can read each other's secrets"
-        yield _hardening_gap(message, f"{_advise_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
+        yield _hardening_gap(message, f"{_advise_opt_in_with_task_user(hardening, 'group_users')}. {_FILE_OWNERS_NOTE}")
 
 
 def _check_node_key(cluster: Cluster) -> Iterator[Problem]:
@@ -147,7 +150,7 @@ def _check_mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
     """Yield a warning if an agent shares its host with ZooKeeper, a master or Marathon."""
     if mixed := [host.name for host in cluster.with_role(Role.AGENT) if host.is_server]:
         yield _mixed_roles(
-            f"tasks run next to servers on {host_list(mixed, _WIDTH)}: root there controls the cluster",
+            f"tasks run next to servers on {host_list(mixed, _LIST_WIDTH)}: root there controls the cluster",
             "for apps that you do not trust, give the role agent only to hosts without zookeeper, master and marathon",
         )
 
@@ -177,7 +180,8 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         )
     elif sharing := [name for name, state in states.items() if state.uses_shared]:
         yield _exposed_secret(
-            f"the agents' shared credential is still in use on {host_list(sharing, _WIDTH)}", "run: mesosctl bootstrap"
+            f"the agents' shared credential is still in use on {host_list(sharing, _LIST_WIDTH)}",
+            "run: mesosctl bootstrap",
         )
     elif any(state.accepts_shared for state in states.values()):
         can_roll_back = any(state.rollback_needs_shared for state in states.values())
@@ -190,6 +194,6 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 
     if exposed := cluster.vault.exposed_to:
         yield _exposed_secret(
-            f"{host_list(exposed, _WIDTH)} once held the current password of the operator or of ZooKeeper",
+            f"{host_list(exposed, _LIST_WIDTH)} once held the current password of the operator or of ZooKeeper",
             "once you no longer need to roll back: mesosctl secure --rotate",
         )

@@ -14,7 +14,9 @@ from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.zookeeper import tls
 
-PLAIN = "a password and ACLs protect the data, but connections are not encrypted and servers do not verify each other"
+UNENCRYPTED_NOTE = (
+    "a password and ACLs protect the data, but connections are not encrypted and servers do not verify each other"
+)
 
 
 def check_zookeeper_tls(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -34,11 +36,12 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
         )
     if version := tls.find_too_old_version(cluster, facts):
         return (
-            f"ZooKeeper {version} is too old for TLS: {PLAIN}",
-            f"set zookeeper.tarball to {tls.OLDEST} or later, or let only the cluster's hosts connect (firewall)",
+            f"ZooKeeper {version} is too old for TLS: {UNENCRYPTED_NOTE}",
+            f"set zookeeper.tarball to {tls.OLDEST_TLS_VERSION} or later, "
+            "or let only the cluster's hosts connect (firewall)",
         )
     if not cluster.zookeeper.tls:
-        return f"zookeeper.tls is off: {PLAIN}", "remove the key, then run: mesosctl bootstrap"
+        return f"zookeeper.tls is off: {UNENCRYPTED_NOTE}", "remove the key, then run: mesosctl bootstrap"
 
     servers = {
         host.name: facts[host.name].zookeeper for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts

@@ -28,13 +28,13 @@ from mesosctl.tasks.common.proxy_url import extract_server, with_login
 from mesosctl.tasks.proxy import agent, maven_settings, package_managers, shells
 from mesosctl.tasks.proxy import docker as docker_proxy
 
-VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
+VARIABLE_ASSIGNMENT = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
 """Matches an assignment such as `https_proxy=URL`, and captures the scheme and the value."""
-APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
+APT_SETTING = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
 """Matches a proxy setting of apt, and captures the scheme and the value."""
-READERS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
+TOOL_LABELS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
 """How messages call a tool, where that differs from its key in the inventory."""
-ENVIRONMENTS = {"login": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
+ENVIRONMENT_LABELS = {"login": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
 """How messages call each kind of environment that is examined."""
 
 
@@ -108,7 +108,7 @@ def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
     """Yield the scheme and the proxy address of each setting in a file's content. `kind` selects the syntax."""
     text = content.decode(errors="replace")
     if kind == "apt":
-        yield from APT.findall(text)
+        yield from APT_SETTING.findall(text)
     elif kind == "git":
         # The lines have the form `http.proxy VALUE`, and the last one counts.
         yield "any", text.splitlines()[-1].partition(" ")[2]
@@ -121,7 +121,7 @@ def _parse_settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
         lines = (line.partition(" #")[0] for line in text.splitlines() if not re.match(r"\s*(#|;|alias )", line))
         for line in lines:
             # Skip values with `$`, because we cannot know what the shell expands them to.
-            yield from ((scheme, value) for scheme, value in VARIABLE.findall(line) if "$" not in value)
+            yield from ((scheme, value) for scheme, value in VARIABLE_ASSIGNMENT.findall(line) if "$" not in value)
 
 
 def _parse_daemon_json(text: str) -> list[tuple[str, str]]:
@@ -146,7 +146,7 @@ def _find_maven_overrides(content: bytes) -> list[tuple[str, str]]:
     return [
         (scheme, f"{first.get('host', '')}:{first.get('port', '8080')}")
         for scheme, (first, *others) in proxies.items()
-        if any(other.get("id") in maven_settings.IDS for other in others)
+        if any(other.get("id") in maven_settings.OUR_PROXY_IDS for other in others)
     ]
 
 
@@ -164,7 +164,7 @@ def _describe_difference(value: str, expected: str) -> str:
 def _make_environment_override(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
     """Return the override for a variable in an environment. `path` is the file that sets it, or "" if unknown."""
     source = path or f"the variable {variable}"
-    message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {difference}"
+    message = f"{source} overrides the inventory's proxy for {ENVIRONMENT_LABELS[kind]}: it sets {difference}"
 
     if kind != "unit":
         fix = f"remove the proxy settings from {'that file' if path else 'the start-up files of the shell'}"
@@ -184,5 +184,5 @@ def _make_file_override(tool: str, path: str, value: str, expected: str) -> Prox
     elif tool == "maven":
         fix = "`mesosctl proxy set` puts the inventory's proxy first again"
     difference = _describe_difference(value, expected)
-    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {difference}"
+    message = f"{path} overrides the inventory's proxy for {TOOL_LABELS.get(tool, tool)}: it sets {difference}"
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

@@ -75,7 +75,7 @@ def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
 def build_program(*, with_tasks: bool = False) -> str:
     """Return the shell program that prints the proxy variables of a host's agent, and optionally of its tasks."""
     variables = {
-        "containers": agent.CONTAINERS,
+        "containers": agent.CONTAINER_PROXY_FILE,
         "release": CURRENT,
         "module": agent.CONTAINERS_MODULE,
         "with_tasks": "1" if with_tasks else "",

@@ -71,7 +71,7 @@ class RoutesReview:
 def normalize_test_url(url: str) -> str:
     """Return a URL to test, with `http://` added if it has no scheme. Raises UsageError if it cannot be tested."""
     parts = urlsplit(url if "://" in url else f"http://{url}/")
-    is_known_scheme = parts.scheme in proxy_routes.PORTS
+    is_known_scheme = parts.scheme in proxy_routes.DEFAULT_PORTS
     if not is_known_scheme or not parts.hostname or any(character.isspace() for character in url):
         raise UsageError(f"{url} cannot be tested", fix="use http://, https:// or git:// and a host")
     return parts.geturl()

@@ -28,14 +28,14 @@ from mesosctl.tasks.proxy import shells
 from mesosctl.tasks.proxy.tool import ProbePhase, ProxyTool, RouteProbe
 from mesosctl.tasks.proxy.tools import TOOLS
 
-EXTERNAL = ("http://example.com/", "https://example.com/")
+EXTERNAL_URLS = ("http://example.com/", "https://example.com/")
 """The external addresses that are tested by default. Nothing is sent to them."""
 
-PORTS = {"http": 80, "https": 443, "git": 9418}
+DEFAULT_PORTS = {"http": 80, "https": 443, "git": 9418}
 
-PROXY = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
+PROXY_MESSAGE = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
 """Messages of libcurl that name the proxy. In libcurl 8.23, the address before `over proxy` may be the target's."""
-NAMED = (
+SERVER_MESSAGES = (
     re.compile(r"Could not resolve host: (?P<host>\S+)"),
     re.compile(r"Failed to connect to (?P<host>\S+)(?: port |:)(?P<port>\d+)\b(?!:)"),
     re.compile(r"Connecting to (?P<host>\[[^]]+\]|[^\s:]+)(?: \([^)]*\)\|[^|]*\|)?:(?P<port>\d+)"),
@@ -85,7 +85,7 @@ def list_default_addresses(cluster: Cluster) -> list[str]:
     networks = (ipaddress.ip_network(cidr, strict=False) for cidr in exceptions.cidrs)
     names += [str(next(network.hosts(), network.network_address)) for network in networks]
     names += [name for host in cluster.hosts for name in host.names_in_cluster]
-    return [*EXTERNAL, *dict.fromkeys(f"http://{bracket_ipv6(name)}/" for name in names)]
+    return [*EXTERNAL_URLS, *dict.fromkeys(f"http://{bracket_ipv6(name)}/" for name in names)]
 
 
 def list_probes() -> list[RouteProbe]:
@@ -240,7 +240,7 @@ def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
 def infer_way(address: str, lines: Sequence[str]) -> tuple[Way, str]:
     """Return the way to an address, and the proxy or "", as shown by a program's messages in `lines`."""
     parts = urlsplit(address)
-    target = (parts.hostname or "", parts.port or PORTS.get(parts.scheme, 0))
+    target = (parts.hostname or "", parts.port or DEFAULT_PORTS.get(parts.scheme, 0))
 
     if stated := _find_stated_way(lines):
         return stated
@@ -248,10 +248,10 @@ def infer_way(address: str, lines: Sequence[str]) -> tuple[Way, str]:
         return _find_git_way(parts.hostname or "", lines)
 
     for line in lines:
-        if match := PROXY.search(line):
+        if match := PROXY_MESSAGE.search(line):
             return Way.PROXY, match["host"]
     for line in lines:
-        for pattern in NAMED:
+        for pattern in SERVER_MESSAGES:
             if match := pattern.search(line):
                 return _compare_with_target(target, match.groupdict())
     return Way.UNKNOWN, ""

@@ -20,11 +20,11 @@ from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Host, Proxy, ProxyUrl
 from mesosctl.tasks.common.proxy_url import format_login
 
-TARGET = "mesosctl.invalid"
-SECONDS = 15
+TEST_HOST_NAME = "mesosctl.invalid"
+TIMEOUT_SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
 """The ids of those failures of a package installation that may really be due to a proxy refusing the credentials."""
-ADD_LOGIN = (
+ADD_LOGIN_ADVICE = (
     "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
 """This advice shows the whole section, because the README's short form `proxy: URL` has no place for more keys."""
@@ -67,7 +67,9 @@ def has_failed(trials: Sequence[ProxyTrial]) -> bool:
 
 def build_program(proxy: Proxy) -> str:
     """Return the shell program that sends the test requests. It contains the password."""
-    text = render_script("inspection/proxy/proxy_trial.sh", {"seconds": str(SECONDS), "ca": "".join(proxy.authorities)})
+    text = render_script(
+        "inspection/proxy/proxy_trial.sh", {"seconds": str(TIMEOUT_SECONDS), "ca": "".join(proxy.authorities)}
+    )
     for number, url in enumerate(_list_distinct_urls(proxy)):
         call = f"try_proxy {number} {url.scheme} {shlex.quote(url.host)} {url.port}"
         text += " && ".join(f"{call} {shlex.quote(request)}" for request in _build_requests(proxy, url)) + "\n"
@@ -101,8 +103,8 @@ def _build_requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
     if proxy.username:
         headers += f"Proxy-Authorization: Basic {base64.b64encode(format_login(proxy).encode()).decode()}\r\n"
 
-    plain = f"GET http://{TARGET}/ HTTP/1.1\r\nHost: {TARGET}\r\n{headers}\r\n"
-    tunnel = f"CONNECT {TARGET}:443 HTTP/1.1\r\nHost: {TARGET}:443\r\n{headers}\r\n"
+    plain = f"GET http://{TEST_HOST_NAME}/ HTTP/1.1\r\nHost: {TEST_HOST_NAME}\r\n{headers}\r\n"
+    tunnel = f"CONNECT {TEST_HOST_NAME}:443 HTTP/1.1\r\nHost: {TEST_HOST_NAME}:443\r\n{headers}\r\n"
     requests: list[str] = []
     if url in (proxy.http, proxy.ftp):
         requests.append(plain)
@@ -136,14 +138,14 @@ def _interpret_status(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> 
             fix = "correct proxy.username and proxy.password in the inventory"
         case "401" | "407":
             result, message = TrialResult.REFUSED, f"the proxy requires a login ({url})"
-            fix = ADD_LOGIN
+            fix = ADD_LOGIN_ADVICE
         # The test address does not exist, so these errors mean that the proxy let the request through.
         case _ if status.startswith("2") or status in ("404", "500", "502", "503", "504"):
             result = TrialResult.ACCEPTED
             message = f"the proxy {'accepted the login' if proxy.username else 'answers'} ({url})"
         case _:
             result = TrialResult.FORBIDDEN
-            message = f"the proxy answers ({url}), but forbids the test address {TARGET} with status {status}"
+            message = f"the proxy answers ({url}), but forbids the test address {TEST_HOST_NAME} with status {status}"
             message += "; that does not show whether the login is right" if proxy.username else ""
 
     return ProxyTrial(proxy=str(url), result=result, message=message, fix=fix)

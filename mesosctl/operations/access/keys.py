@@ -6,8 +6,8 @@ import" was copied from another control machine by `mesosctl state import`. The 
 hold, and all operators share it.
 
 To avoid locking anybody out, a new key is first "staged": it is installed next to the old one and tested by logging in.
-Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine. Its `TO_BE_MADE`
-has placeholders that stand for new keys in a plan, because a plan must not create any.
+Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine. Its
+`PLACEHOLDER_KEYS` has placeholders that stand for new keys in a plan, because a plan must not create any.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.ssh.keys import build_operator_key_cleanup, build_own_resources, extract_key, list_revoked_keys
 
 ACCESS = tasks.get_stage("access")
-NO_WAY_IN = ("authentication", "passphrase")
+NO_CREDENTIALS_CAUSES = ("authentication", "passphrase")
 """The causes of a failed login which mean that no usable key or password was available."""
 
 Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
@@ -97,8 +97,8 @@ class PushKeys(Operation[Plan, Outcome]):
     def plan(self, context: ClusterReader) -> Plan:
         keys = context.cluster.keys
         if _replaces_key(context):
-            keys = replace(keys, operator_public=key_files.TO_BE_MADE.operator_public)
-        return _plan_key_change(context, keys if keys.operator_public else key_files.TO_BE_MADE, PUSH_STEPS)
+            keys = replace(keys, operator_public=key_files.PLACEHOLDER_KEYS.operator_public)
+        return _plan_key_change(context, keys if keys.operator_public else key_files.PLACEHOLDER_KEYS, PUSH_STEPS)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         if not _replaces_key(context):
@@ -145,7 +145,7 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         old = context.cluster.keys
         # The keys in `replaced`, one on each line, are removed from the hosts.
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
-        return _plan_key_change(context, replace(key_files.TO_BE_MADE, replaced=replaced), REPLACEMENT_STEPS)
+        return _plan_key_change(context, replace(key_files.PLACEHOLDER_KEYS, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         # Marathon cannot be asked about the apps afterwards, because the login to its hosts changes.
@@ -258,10 +258,10 @@ def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
     """
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
-    from mesosctl.transport.ssh import WithoutOperatorKey
+    from mesosctl.transport.ssh import TransportWithoutClusterKey
 
-    failures = context.log_in(WithoutOperatorKey(context.cluster)).failures
-    return frozenset(name for name, failure in failures.items() if failure.cause in NO_WAY_IN)
+    failures = context.log_in(TransportWithoutClusterKey(context.cluster)).failures
+    return frozenset(name for name, failure in failures.items() if failure.cause in NO_CREDENTIALS_CAUSES)
 
 
 def _plan_key_change(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
@@ -278,11 +278,11 @@ def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
 
     Failed logins are added to the returned report.
     """
-    from mesosctl.transport.ssh import OnlyKey
+    from mesosctl.transport.ssh import SingleKeyTransport
 
     report = _install(context, keys, TRIAL_STEPS)
     if not report.failed:
-        logins = context.log_in(OnlyKey(context.cluster, key_files.staged_operator_key(context.cluster)))
+        logins = context.log_in(SingleKeyTransport(context.cluster, key_files.staged_operator_key(context.cluster)))
         for name, failure in logins.failures.items():
             report.hosts[name].failure = failure
     return report

@@ -2,7 +2,7 @@
 
 `keys.py` calls this module after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own
 marked blocks in authorized_keys files, so a copy of a key elsewhere may still be accepted. Such hosts are reported as
-failed. A `KeyPlace` is one occurrence of a key: its host, account and file.
+failed. A `KeyOccurrence` is one occurrence of a key: its host, account and file.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, search_accounts
+from mesosctl.inspection.ssh_keys import KeyOccurrence, KeySearch, search_accounts
 from mesosctl.model import Keys
 from mesosctl.model.report import HostFailure, HostReport, Report
 from mesosctl.operations.context import ClusterReader
@@ -41,7 +41,7 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
     updated_hosts = [host for host in context.limit.hosts if host.name not in report.failures]
     key_search = search_hosts(context.with_keys(keys).on(*updated_hosts), keys)
     revoked = {extract_key(line) for line in _format_revoked_keys(context, keys).splitlines()}
-    accepted_places: dict[str, list[KeyPlace]] = {}
+    accepted_places: dict[str, list[KeyOccurrence]] = {}
     for place in key_search.places:
         if place.is_accepted and place.key in revoked:
             accepted_places.setdefault(place.host, []).append(place)
@@ -64,7 +64,7 @@ def _format_revoked_keys(context: ClusterReader, keys: Keys) -> str:
     return list_revoked_keys(replace(context.cluster, keys=keys))
 
 
-def _make_still_accepted_failure(places: Sequence[KeyPlace]) -> HostFailure:
+def _make_still_accepted_failure(places: Sequence[KeyOccurrence]) -> HostFailure:
     where = dict.fromkeys(f"{place.file}, for {place.account}" for place in places)
     return HostFailure(
         cause=KEY_ACCEPTED,

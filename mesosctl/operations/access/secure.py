@@ -31,12 +31,12 @@ from mesosctl.operations.events import Events
 from mesosctl.operations.preconditions import require_all_hosts_selected, require_reachable
 from mesosctl.operations.refusals import refuse
 from mesosctl.security import vault
-from mesosctl.tasks.common import has_made_login, zookeeper_logins
+from mesosctl.tasks.common import has_generated_credentials, zookeeper_logins
 from mesosctl.tasks.mesos.logins import is_generated
 from mesosctl.tasks.safety_checks import authority
 
-AGAIN = "then run this again: it continues where it stopped"
-FRAMEWORKS = "framework-authentication"
+RUN_AGAIN_ADVICE = "then run this again: it continues where it stopped"
+FRAMEWORK_AUTHENTICATION_CHECK = "framework-authentication"
 """The id of the safety check for frameworks without credentials.
 
 This operation overrides the check, because the check cannot know which frameworks have been given a credential
@@ -99,12 +99,14 @@ class Secure(Operation[SecurePlan, Rotated]):
         """
         steps, cluster = workflow.steps_for(context.limit), context.cluster
         if self.change is SecureChange.BOOTSTRAP:
-            plan = plan_steps(context.accepting(FRAMEWORKS), steps, "Make these changes?")
+            plan = plan_steps(context.accepting(FRAMEWORK_AUTHENTICATION_CHECK), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
 
         if self.change is SecureChange.ROTATE:
             refuse(authority.check_rotation_can_continue(cluster))
-            return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
+            return SecurePlan(
+                question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORK_AUTHENTICATION_CHECK), steps)]
+            )
 
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
         if is_running and not cluster.can(Capability.SECURE_WHILE_RUNNING):
@@ -128,7 +130,7 @@ class Secure(Operation[SecurePlan, Rotated]):
         # passwords.
         previewed = add_dry_run(plan)
         assert previewed.report
-        raise_if_failed(previewed.report, AGAIN)
+        raise_if_failed(previewed.report, RUN_AGAIN_ADVICE)
         return previewed if self.change is SecureChange.TURN_ON else plan
 
     def impact(self, plan: SecurePlan, context: ClusterReader) -> Impact:
@@ -136,7 +138,7 @@ class Secure(Operation[SecurePlan, Rotated]):
         return Impact(applies=context.cluster, replaces_authority=replaces_authority)
 
     def apply(self, plan: SecurePlan, context: ClusterWriter) -> Rotated:
-        context = context.accepting(FRAMEWORKS)
+        context = context.accepting(FRAMEWORK_AUTHENTICATION_CHECK)
         if self.change is SecureChange.BOOTSTRAP:
             return Rotated(report=context.apply_steps(plan.steps, release_locks=True))
         if self.change is SecureChange.ROTATE:
@@ -160,8 +162,8 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
         for name in authentication.credentials
         if not is_generated(cluster, name)
     ]
-    # `has_made_login` says whether mesosctl has generated ZooKeeper's credentials.
-    if not has_made_login(cluster):
+    # `has_generated_credentials` says whether mesosctl has generated ZooKeeper's credentials.
+    if not has_generated_credentials(cluster):
         unrotated.append("zookeeper.credentials")
     elif not cluster.can(Capability.TWO_PASSWORDS):
         unrotated.append("ZooKeeper's password (Apache Mesos cannot accept two)")
@@ -201,7 +203,7 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
     vault.finish_rotation(context.cluster)
     # Update the record that the servers keep about the cluster, without showing progress.
     silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
-    raise_if_failed(silent_context.apply_steps([record.STEP]), AGAIN)
+    raise_if_failed(silent_context.apply_steps([record.STEP]), RUN_AGAIN_ADVICE)
     return Rotated()
 
 
@@ -213,12 +215,12 @@ def _set_secure_and_bootstrap(context: ClusterWriter, secure: bool | str) -> Clu
 
 
 def _bootstrap(context: ClusterWriter) -> None:
-    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit)), AGAIN)
+    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit)), RUN_AGAIN_ADVICE)
 
 
 def _update_zookeeper_acls(cluster: Cluster) -> None:
     """Set the ZooKeeper ACLs of Mesos' and Marathon's data to exactly the passwords of the current rotation step."""
-    if has_made_login(cluster):
+    if has_generated_credentials(cluster):
         with znodes.open_zookeeper(cluster) as zookeeper:
             zookeeper.transfer_ownership((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 

@@ -31,7 +31,7 @@ from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.flags import agent_flags
 
-SHORTEST_PASSWORD = 12
+MIN_PASSWORD_LENGTH = 12
 _DOCS = "docs/users.md"
 
 
@@ -63,7 +63,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
 
     def plan(self, context: ClusterReader) -> UserPlan:
         """Check that the cluster supports users and that a server can be reached, and plan the new record."""
-        _require_enforcement(context.cluster)
+        _require_level_enforcement(context.cluster)
 
         servers = [host.name for host in context.cluster.hosts if host.is_server]
         # Only the servers (the hosts of ZooKeeper, the masters and Marathon) know which changes other operators have
@@ -72,7 +72,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
             )
-        _require_logins(context)
+        _require_logins_support(context)
 
         previous = next((user for user in context.cluster.users if user.name == self.name), None)
         return replace(self._plan_revision(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
@@ -111,8 +111,8 @@ class AddUser(_ChangeUser):
             raise UsageError(f"the level {self.level} covers all groups", fix="leave out --group")
         if invalid := [group for group in self.groups if not group or ".." in group or not is_well_formed(group)]:
             raise UsageError(f"{invalid[0]!r} is not a valid group", fix="write it like /shop or /teams/search")
-        if self.chosen is not None and (len(self.chosen) < SHORTEST_PASSWORD or not self.chosen.isprintable()):
-            what = f"the password must be one line of at least {SHORTEST_PASSWORD} characters"
+        if self.chosen is not None and (len(self.chosen) < MIN_PASSWORD_LENGTH or not self.chosen.isprintable()):
+            what = f"the password must be one line of at least {MIN_PASSWORD_LENGTH} characters"
             raise UsageError(what, fix="leave out --password-stdin to have one generated")
 
         self.password = self.chosen or vault.generate_password()
@@ -163,7 +163,7 @@ class RemoveUser(_ChangeUser):
         return UserPlan(user=user, previous=previous, question=f"Remove {self.name}?")
 
 
-def _require_enforcement(cluster: Cluster) -> None:
+def _require_level_enforcement(cluster: Cluster) -> None:
     """Raise RefusedError unless the cluster's programs are able to enforce the levels of users."""
     if not cluster.can(Capability.USERS):
         raise RefusedError(
@@ -176,7 +176,7 @@ def _require_enforcement(cluster: Cluster) -> None:
         raise RefusedError("the inventory sets the flag `logins` itself", fix="remove it, or add the user to that file")
 
 
-def _require_logins(context: ClusterReader) -> None:
+def _require_logins_support(context: ClusterReader) -> None:
     """Raise RefusedError unless the cluster is installed, and all its programs are new enough to read a logins file."""
     programs = {
         name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]

@@ -19,7 +19,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.context import ClusterReader
 from mesosctl.problems import Problem, merge_problems
 from mesosctl.tasks.mesos import agent_identity, offered
-from mesosctl.tasks.mesos.agent_identity import DETECTED, Changes, Fate, Reconfiguration
+from mesosctl.tasks.mesos.agent_identity import DETECTED_RESOURCES, Changes, Fate, Reconfiguration
 from mesosctl.tasks.mesos.flags import agent_flags
 from mesosctl.tasks.safety_checks.agents import IDENTITY, refuse_undrained_agent
 
@@ -104,13 +104,16 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
     flags = agent_flags(cluster, host, facts)
     old_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
-    # A name may have a role, as in `mem(db)`. The agent detects the amounts of `DETECTED` unless its flags set them.
+    # A name may have a role, as in `mem(db)`. The agent detects the amounts of `DETECTED_RESOURCES` unless its flags
+    # set them.
     declared = {name.partition("(")[0] for name in new_amounts}
-    still_detected = {name for name in DETECTED if name not in declared}
+    still_detected = {name for name in DETECTED_RESOURCES if name not in declared}
 
     # Resources that the agent detects by itself are not compared. But setting only `mem(db)` also turns off the
     # detection of unreserved memory, so that counts as a change of `mem`.
-    names = sorted({*old_amounts, *new_amounts, *DETECTED} - still_detected) if old_amounts != new_amounts else []
+    names = (
+        sorted({*old_amounts, *new_amounts, *DETECTED_RESOURCES} - still_detected) if old_amounts != new_amounts else []
+    )
     amounts: dict[str, str] = {}
     for name in names:
         if name not in old_amounts or old_amounts[name] != new_amounts.get(name):

@@ -29,9 +29,9 @@ from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 
-BUNDLED = "mesosctl"
+BUNDLED_BUILDREF = "mesosctl"
 """The `buildref` of the Marathon that mesosctl ships."""
-_LOST = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
+_LOST_FIELD_CODES = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
 """The codes of findings about fields that Marathon ignores or drops."""
 
 
@@ -83,7 +83,9 @@ def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Findi
     These warnings do not stop the command, but the app does not do what its file says. Warnings whose codes are in
     `accepted` are omitted.
     """
-    return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
+    return tuple(
+        finding for finding in verdict.warnings if finding.code in _LOST_FIELD_CODES and finding.code not in accepted
+    )
 
 
 def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
@@ -105,7 +107,7 @@ def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Ve
     from mesosctl.shared.marathon_model.preview import preview_change
 
     mistakes = preview_change(make_change(definitions, force=False), stored=()).mistakes
-    lost = (mistake for mistake in mistakes if mistake.code in _LOST)
+    lost = (mistake for mistake in mistakes if mistake.code in _LOST_FIELD_CODES)
     return msgspec.structs.replace(verdict, warnings=(*verdict.warnings, *lost))
 
 
@@ -186,8 +188,8 @@ def _fetch_setup(marathon: MarathonClient) -> Setup | None:
 
     Return None unless it is the Marathon that mesosctl ships, because only its rules are known here.
     """
-    info = marathon.settings()
-    if info.buildref != BUNDLED:
+    info = marathon.cached_info()
+    if info.buildref != BUNDLED_BUILDREF:
         return None
     if info.setup is not None:
         return msgspec.convert(info.setup, Setup)
@@ -207,7 +209,7 @@ def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> li
             violations += find_unusable_secrets(marathon, spec)
         parts = spec.containers if isinstance(spec, Pod) else (spec,)
         # Only our first release reports no `setup`.
-        if marathon.settings().setup is None and any(part.resourceLimits for part in parts):
+        if marathon.cached_info().setup is None and any(part.resourceLimits for part in parts):
             violations.append(
                 Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first")
             )

@@ -23,7 +23,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, Master, is_agent_of_host
 from mesosctl.clients.state import AppState, find_waiting
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
+from mesosctl.inspection.apps.waiting import POLL_SECONDS, DeploymentError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
@@ -246,7 +246,7 @@ class Drain:
             listed = self._master.find(self._host)
             return listed is not None and listed.state == "DRAINED"
 
-        if not wait_until(is_drained, timeout=self._timeout, interval=EVERY):
+        if not wait_until(is_drained, timeout=self._timeout, interval=POLL_SECONDS):
             fix = f"`mesosctl logs mesos-agent --limit {self._host.name}` shows why; then run this again"
             raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
 
@@ -273,7 +273,7 @@ class Drain:
             return condition(current)
 
         election_errors = (TransportError, Unavailable)
-        is_met = wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=election_errors)
+        is_met = wait_until(holds_now, timeout=self._timeout, interval=POLL_SECONDS, ignoring=election_errors)
         return current if is_met else None
 
     @contextmanager

@@ -37,7 +37,7 @@ from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncert
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 
-_RESULTS = {
+_ROLLBACK_RESULT_TEXTS = {
     RollbackResult.RESTORED: "is rolled back",
     RollbackResult.DESTROYED: "was new, and is now destroyed",
     RollbackResult.SUSPENDED: "was new, and is now suspended to keep its volumes; the next apply resumes it",
@@ -125,7 +125,9 @@ class AppsRelease:
 
         try:
             # The apps only have to stay ready for one polling interval.
-            self.tracker.await_working_release(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
+            self.tracker.await_working_release(
+                awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.POLL_SECONDS
+            )
         except DeploymentError as error:
             id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited))
             history = self._connection.format_command(f"history {id}")
@@ -215,7 +217,7 @@ class AppsRelease:
         was_resumed = any(change.id == id and change.resumes for change in self._plan.changes)
         if was_resumed and result is RollbackResult.RESTORED:
             return "is suspended again to keep its volumes; the next apply resumes it"
-        return _RESULTS[result]
+        return _ROLLBACK_RESULT_TEXTS[result]
 
     def _await_rollback(self) -> tuple[AppReport, ...]:
         """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the remaining

@@ -28,7 +28,7 @@ from mesosctl.shared.marathon_model import make_absolute, parent
 from mesosctl.shared.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
 from mesosctl.support.frozen import frozen
 
-_KINDS = {"app": "an app", "pod": "a pod", "group": "a group"}
+_KINDS_WITH_ARTICLE = {"app": "an app", "pod": "a pod", "group": "a group"}
 
 
 @frozen(kw_only=True)
@@ -101,7 +101,7 @@ class DesiredTree:
                     fix = "choose another id"
                     if id in self.present:
                         fix += f", or first: mesosctl app destroy {f'--group {id}' if other.is_group else id}"
-                    what = f"{id} is {_KINDS[other.kind]}, and cannot become {_KINDS[kind]}"
+                    what = f"{id} is {_KINDS_WITH_ARTICLE[other.kind]}, and cannot become {_KINDS_WITH_ARTICLE[kind]}"
                     raise RefusedError(what, where=member.source, fix=fix)
             id, kind = parent(id), "group"
 

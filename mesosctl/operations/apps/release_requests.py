@@ -54,7 +54,7 @@ class ReleaseRequests:
         self._force = force
         self._creates_only = creates_only
 
-        self._groups: list[GroupChange] = []
+        self._changed_groups: list[GroupChange] = []
         self._prepared: set[str] = set()
         """The ids of the apps and pods that `prepare` has created with zero instances."""
         self._with_data: set[str] = set()
@@ -69,7 +69,7 @@ class ReleaseRequests:
 
     @property
     def has_changed(self) -> bool:
-        return bool(self._groups or self._prepared or self.sent)
+        return bool(self._changed_groups or self._prepared or self.sent)
 
     def prepare(self) -> None:
         """Do what must precede the deployments.
@@ -80,7 +80,7 @@ class ReleaseRequests:
         """
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
-            self._groups.append(group)
+            self._changed_groups.append(group)
 
         for change in self._plan.select_changes(ChangeKind.CREATE):
             starts_with_volumes = specs.has_volumes(change.after) and specs.instances_of(change.after)
@@ -131,7 +131,7 @@ class ReleaseRequests:
                 self.results[change.id] = RollbackResult.DESTROYED
 
         # Restore the dependencies of the groups.
-        for group in reversed(self._groups):
+        for group in reversed(self._changed_groups):
             if group.after != (group.before or ()):
                 with suppress(NotFound):
                     # This lookup raises NotFound if the group no longer exists. Setting its dependencies would create
@@ -166,7 +166,6 @@ class ReleaseRequests:
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
         if RollbackResult.KEPT in results.values() or any(created_with_volumes):
-            return False
             return False
 
         try:

@@ -14,7 +14,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.waiting import fetch_app_states
-from mesosctl.support.text import SHOWN, plural
+from mesosctl.support.text import MAX_LISTED_NAMES, plural
 from mesosctl.transport import TransportError
 
 APPS_SECONDS = 600
@@ -85,7 +85,9 @@ def await_tasks(
         has_timed_out = clock() - started_at > APPS_SECONDS
         if has_timed_out or (is_declined and clock() - changed_at > DECLINED_SECONDS):
             # Explain the first few apps. `waiting` says why an app's tasks have not been launched.
-            lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:SHOWN]]
+            lines = [
+                f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in incomplete_apps[:MAX_LISTED_NAMES]
+            ]
             raise MesosctlError(
                 "\n".join([f"everything is restored, but only {max(running, 0)} of {total} tasks are running", *lines]),
                 fix="Marathon keeps trying. mesosctl app list shows the apps, and mesosctl app update changes one",

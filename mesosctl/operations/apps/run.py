@@ -14,7 +14,7 @@ from mesosctl.definitions.edit import with_port
 from mesosctl.definitions.files import Definition, assign_id, define_command_app, read
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.diff import format_contrast, list_differences, mask_secrets
+from mesosctl.inspection.apps.diff import format_old_and_new, list_differences, mask_secrets
 from mesosctl.operations.apps.admission import add_lost_field_warnings
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -23,7 +23,7 @@ from mesosctl.operations.apps.release import AppsRelease
 from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, complete_plan, plan_creation
 from mesosctl.operations.apps.tracking import WaitOptions
 
-_ARGUMENTS = {"standard input": "-", "the command line": "KEY=VALUE"}
+_ARGUMENT_BY_SOURCE = {"standard input": "-", "the command line": "KEY=VALUE"}
 """For definitions that did not come from a file, the argument to show in a suggested command."""
 
 
@@ -126,7 +126,7 @@ def _make_refusal(
     lines = list(_describe_conflicts(tree, changes, definition))
     if not lines:
         return None
-    source = _ARGUMENTS.get(definition.source, definition.source)
+    source = _ARGUMENT_BY_SOURCE.get(definition.source, definition.source)
     arguments = f"apply {source}" if definition.is_group else f"update {definition.id} {source}"
     what = "\n  ".join([f"{definition.id} already exists with a different definition:", *lines])
     return RefusedError(what, fix=f"change it: {connection.format_command(arguments)}")
@@ -155,5 +155,5 @@ def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], defin
                 # The second argument is the stored value, with which a hidden secret is compared to mark it as changed.
                 masked_now = mask_secrets(difference.now, difference.now)
                 masked_desired = mask_secrets(difference.wanted, difference.now)
-                now, desired = format_contrast(masked_now, masked_desired)
+                now, desired = format_old_and_new(masked_now, masked_desired)
                 yield f"{prefix}{difference.field}: {now} → {desired}"

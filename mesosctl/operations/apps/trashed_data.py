@@ -40,7 +40,7 @@ RESERVE_SECONDS = 45.0
 Meanwhile, a "hold" in Marathon keeps the new instance stopped. The hold has a lease that is not renewed, so this time
 must be shorter than the lease.
 """
-_REASON = "the return of restored data"
+_HOLD_REASON = "the return of restored data"
 """The reason under which Marathon holds a new instance stopped until its volumes exist."""
 
 
@@ -180,8 +180,8 @@ def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Seq
 
     # Release any holds that an interrupted release has left behind.
     for resident in residents.list():
-        if (resident.app, resident.held_for) == (change.id, _REASON):
-            residents.release(resident.id, _REASON)
+        if (resident.app, resident.held_for) == (change.id, _HOLD_REASON):
+            residents.release(resident.id, _HOLD_REASON)
 
     hosts_with_instance = [
         resident.site.host for resident in residents.list() if resident.app == change.id and resident.site
@@ -197,7 +197,7 @@ def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
     """Add a stopped instance of an app on one agent, and wait until its volumes exist there."""
     what = f"{id} cannot get a volume on {hostname}, where restored data are waiting for it"
     try:
-        added = residents.add(id, _REASON, host=hostname)
+        added = residents.add(id, _HOLD_REASON, host=hostname)
     except Forbidden:
         raise MesosctlError(what, fix=f"run this as an admin, or {_suggest_temporary_constraint([hostname])}") from None
 
@@ -209,7 +209,7 @@ def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
     finally:
         # If this request fails, the hold still ends when its lease expires.
         with suppress(MesosctlError):
-            residents.release(added.id, _REASON)
+            residents.release(added.id, _HOLD_REASON)
 
 
 def _find_volume_name_mismatches(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:

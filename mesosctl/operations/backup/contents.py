@@ -20,7 +20,7 @@ import msgspec
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
-from mesosctl.model.private_files import PRIVATE
+from mesosctl.model.private_files import PRIVATE_MODE
 from mesosctl.operations.backup import sealed
 from mesosctl.support.atomic_files import replacing_large
 
@@ -121,7 +121,7 @@ def open_for_writing(path: Path, contents: Contents, passphrase: Secret) -> Iter
     """
     content = zlib.compress(msgspec.msgpack.encode(contents))
     try:
-        with replacing_large(path, mode=PRIVATE) as file:
+        with replacing_large(path, mode=PRIVATE_MODE) as file:
             yield sealed.Writer(file, content, passphrase, has_streams=bool(contents.volumes))
     except OSError as error:
         raise MesosctlError(

@@ -54,9 +54,9 @@ from mesosctl.security import users, vault, vault_merge
 from mesosctl.support.text import list_some, plural
 from mesosctl.tasks.ssh.keys import extract_key
 
-MAX_FILE = 1024 * 1024
+MAX_FILE_BYTES = 1024 * 1024
 """The size limit in bytes for exporting a file that the inventory refers to. Secrets and keys are smaller."""
-KEPT = ".before-import"
+KEPT_COPY_SUFFIX = ".before-import"
 """The suffix of the copy that an import keeps of a file that it replaces."""
 _STATE_LAYOUT = ClusterState(Path())
 """A state folder without a location, which only serves to look up the names of its files."""
@@ -181,7 +181,7 @@ def classify_referenced_files(inventory: Path, loaded: Loaded) -> NamedFiles:
     for path in paths:
         if personal_files.is_personal(path):
             files.personal.append(path)
-        elif path.is_relative_to(folder) and path.stat().st_size <= MAX_FILE:
+        elif path.is_relative_to(folder) and path.stat().st_size <= MAX_FILE_BYTES:
             files.exported.append(path)
         else:
             files.others.append(path)
@@ -310,7 +310,7 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
                 write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             if change.keeps:
-                keep_copy(change.path, KEPT)
+                keep_copy(change.path, KEPT_COPY_SUFFIX)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
     record_revisions(contents, inventory)
@@ -413,7 +413,7 @@ def _plan_edited_file(
 
 
 def _describe_replacement(path: Path, what: str, how: str) -> str:
-    return f"{what}: {how}; the current one will be kept as {path.name}{KEPT}"
+    return f"{what}: {how}; the current one will be kept as {path.name}{KEPT_COPY_SUFFIX}"
 
 
 def _is_damaged(state: ClusterState) -> bool:

@@ -25,13 +25,13 @@ from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance,
 
 Record = Mapping[str, Any]
 """An instance as Marathon stores it. Its field `app` is a pair of the app's id and version."""
-RESTORE = "the restore of the backup made "
+HOLD_REASON_PREFIX = "the restore of the backup made "
 """How the reason of every hold that a restore sets begins."""
-IN_PROGRESS = ("hold", "move", "spare")
+IN_PROGRESS_FIELDS = ("hold", "move", "spare")
 """The fields of an instance that exist only while a command is working on it."""
-PLACE = ("agent", "reservation")
+PLACEMENT_FIELDS = ("agent", "reservation")
 """The fields that say where an instance and its volumes are."""
-TASKS = ("task", "others", "crashes")
+TASK_FIELDS = ("task", "others", "crashes")
 """The fields about an instance's current and earlier tasks."""
 
 
@@ -61,7 +61,7 @@ class Filling:
 
 def format_hold_reason(made: float) -> str:
     """Return the reason for the holds of a restore. `made` is the time of the backup, which identifies it."""
-    return RESTORE + time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made))
+    return HOLD_REASON_PREFIX + time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made))
 
 
 def list_volumes(data: Data) -> Iterator[OwnedVolume]:
@@ -109,7 +109,7 @@ def find_instances_starting_empty(
     return [instance for instance in unsaved if instance.instance not in keeping]
 
 
-def find_unfilled_instances(data: Data, reason: str = RESTORE) -> set[str]:
+def find_unfilled_instances(data: Data, reason: str = HOLD_REASON_PREFIX) -> set[str]:
     """Return the ids of the instances that are on hold for the restore with this `reason`, or by default for any."""
     return {id for _, id, instance in trees.iter_instances(data) if _get_hold_reason(instance).startswith(reason)}
 
@@ -128,10 +128,10 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
     nodes = dict(backup.marathon)
 
     for path, id, stored in trees.iter_instances(backup):
-        instance = _drop_fields(stored, *IN_PROGRESS)
+        instance = _drop_fields(stored, *IN_PROGRESS_FIELDS)
         present_instance = present_instances.get(id, {})
         # Volumes that an interrupted restore left unfilled are of use only if this backup can fill them.
-        is_unfilled = _get_hold_reason(present_instance).startswith(RESTORE)
+        is_unfilled = _get_hold_reason(present_instance).startswith(HOLD_REASON_PREFIX)
         is_usable = id in filling.saved or not is_unfilled
         if (
             _has_moved(instance, present_instance)
@@ -179,8 +179,8 @@ def _move_to_present_place(instance: Record, present: Record) -> Record:
     Its present task is kept too, if it has the same version of the definition and the same goal as in the backup.
     """
     if (present["app"], present["goal"]) == (instance["app"], instance["goal"]):
-        return _drop_fields(present, *IN_PROGRESS)
-    return {**_strip_placement(instance, present), **{field: present[field] for field in PLACE}}
+        return _drop_fields(present, *IN_PROGRESS_FIELDS)
+    return {**_strip_placement(instance, present), **{field: present[field] for field in PLACEMENT_FIELDS}}
 
 
 def _strip_placement(instance: Record, present: Record) -> Record:
@@ -189,7 +189,7 @@ def _strip_placement(instance: Record, present: Record) -> Record:
     Its incarnation, a counter that is part of each task id, is raised so that task ids stay unique.
     """
     return {
-        **_drop_fields(instance, *PLACE, *TASKS),
+        **_drop_fields(instance, *PLACEMENT_FIELDS, *TASK_FIELDS),
         "condition": "Reserved" if instance["goal"] == "Stopped" else "Scheduled",
         "incarnation": max(instance["incarnation"], present.get("incarnation", 0)) + 1,
     }

@@ -18,12 +18,12 @@ from typing import Any, NamedTuple
 from kazoo.exceptions import ConnectionLoss, KazooException, NoAuthError, NoNodeError
 from kazoo.protocol.states import Callback, WatchedEvent
 
-from mesosctl.clients.zookeeper import LOGIN, ForeignError
+from mesosctl.clients.zookeeper import CREDENTIALS_ADVICE, ForeignError
 from mesosctl.operations.backup.contents import Nodes, Znode
 
-AT_ONCE = 256
+MAX_OUTSTANDING_REQUESTS = 256
 """The maximum number of requests that are outstanding at a time."""
-_VALUE = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
+_VALUE_NODE_PATH = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
 """Matches the path of a node in which mesosctl's own Mesos or Marathon stores a value.
 
 Nearly all nodes are of this kind. They never have children, so not asking for their children saves half the requests.
@@ -102,7 +102,7 @@ class Mirror:
         """
         get, get_acls, get_children = self._get, self._client.get_acls_async, self._get_children
         requests: list[Request] = [(get_acls, path) for path in paths if self._with_acls]
-        requests += [(get_children, path) for path in paths if not _VALUE.fullmatch(path)]
+        requests += [(get_children, path) for path in paths if not _VALUE_NODE_PATH.fullmatch(path)]
         requests += [(get, path) for path in paths]
         responses = dict(zip(requests, send_requests(requests, may_fail=(NoNodeError,)), strict=True))
 
@@ -113,7 +113,7 @@ class Mirror:
             data, stat = responses[get, path]
             names = responses.get((get_children, path), ())
             # Another program's node may only look like a value, and have children after all.
-            if stat.numChildren and _VALUE.fullmatch(path):
+            if stat.numChildren and _VALUE_NODE_PATH.fullmatch(path):
                 (names,) = send_requests([(get_children, path)], may_fail=(NoNodeError,))
             acl_response = responses.get((get_acls, path), ((), None))
             # The node was created or deleted between the requests. Its parent's watch will report that.
@@ -165,8 +165,8 @@ def send_requests(requests: Sequence[Request], *, may_fail: tuple[type[KazooExce
     denies access to a node.
     """
     received: list[Any] = []
-    for start in range(0, len(requests), AT_ONCE):
-        sent = [(path, ask(path)) for ask, path in requests[start : start + AT_ONCE]]
+    for start in range(0, len(requests), MAX_OUTSTANDING_REQUESTS):
+        sent = [(path, ask(path)) for ask, path in requests[start : start + MAX_OUTSTANDING_REQUESTS]]
         # Responses arrive in order. Waiting for the last ensures that an error leaves no request outstanding.
         _, last_result = sent[-1]
         last_result.wait()
@@ -176,5 +176,5 @@ def send_requests(requests: Sequence[Request], *, may_fail: tuple[type[KazooExce
             except may_fail:
                 received.append(None)
             except NoAuthError:
-                raise ForeignError(f"ZooKeeper does not allow access to {path}", fix=LOGIN) from None
+                raise ForeignError(f"ZooKeeper does not allow access to {path}", fix=CREDENTIALS_ADVICE) from None
     return received

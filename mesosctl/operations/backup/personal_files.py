@@ -15,8 +15,8 @@ from pathlib import Path, PurePath
 
 from mesosctl.model import NODE_KEY
 
-FOLDER = ".ssh"
-MAX_KEY = 1024 * 1024
+SSH_FOLDER_NAME = ".ssh"
+MAX_KEY_BYTES = 1024 * 1024
 """The size in bytes above which a file is not taken for a key."""
 
 
@@ -29,7 +29,7 @@ def is_personal(path: Path) -> bool:
     if is_in_own_folder(path):
         return True
     key = _read_private_key(path)
-    is_in_ssh_folder = FOLDER in (*path.parts, *Path(os.path.realpath(path)).parts)
+    is_in_ssh_folder = SSH_FOLDER_NAME in (*path.parts, *Path(os.path.realpath(path)).parts)
     return bool(key) and (is_in_ssh_folder or key in map(_read_private_key, _list_own_ssh_files()))
 
 
@@ -60,7 +60,7 @@ def is_in_own_folder(path: Path) -> bool:
 
 def is_exported_key(name: str, content: bytes) -> bool:
     """Return whether a file in an export is a private key from a `.ssh` folder. `name` is its path in the export."""
-    return FOLDER in PurePath(name).parts and _is_key(content)
+    return SSH_FOLDER_NAME in PurePath(name).parts and _is_key(content)
 
 
 def _is_below_own_folder(path: Path) -> bool:
@@ -79,7 +79,7 @@ def _list_own_ssh_folders() -> set[Path]:
         homes.add(pwd.getpwuid(os.getuid()).pw_dir)
     with suppress(KeyError):
         homes.add(pwd.getpwnam(os.environ["SUDO_USER"]).pw_dir)
-    return {Path(os.path.realpath(Path(home, FOLDER))) for home in homes}
+    return {Path(os.path.realpath(Path(home, SSH_FOLDER_NAME))) for home in homes}
 
 
 def _list_own_ssh_files() -> Iterator[Path]:
@@ -100,7 +100,7 @@ def _list_own_ssh_files() -> Iterator[Path]:
 def _read_private_key(path: Path) -> bytes:
     """Return the private key in a file with all white space removed, or b"" if the file has none or is unreadable."""
     with suppress(OSError):
-        if path.stat().st_size <= MAX_KEY and _is_key(content := path.read_bytes()):
+        if path.stat().st_size <= MAX_KEY_BYTES and _is_key(content := path.read_bytes()):
             return b"".join(content.split())
     return b""
 

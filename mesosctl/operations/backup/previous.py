@@ -23,7 +23,7 @@ from mesosctl.operations.backup.contents import Contents
 from mesosctl.security import vault
 from mesosctl.support.text import list_some
 
-SUFFIX = ".kept-"
+KEPT_SUFFIX = ".kept-"
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,12 +65,12 @@ def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup
 
 def list_kept_backups(path: Path) -> list[Path]:
     """Return the earlier backups that were kept when `path` was overwritten, oldest first."""
-    return sorted(path.parent.glob(f"{glob.escape(path.name)}{SUFFIX}*"))
+    return sorted(path.parent.glob(f"{glob.escape(path.name)}{KEPT_SUFFIX}*"))
 
 
 def _generate_kept_names(path: Path) -> Iterator[Path]:
     """Yield possible names for keeping the file: one with its modification time, and then numbered variants of that."""
-    name = path.name + SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
+    name = path.name + KEPT_SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
 

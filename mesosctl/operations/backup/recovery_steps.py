@@ -21,9 +21,9 @@ from mesosctl.support.text import list_some
 from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import configuration
 
-BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
+STAGES_BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
 """The stages of `start-cluster` that come before Marathon is started."""
-DECISIVE = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
+ESSENTIAL_ROLES = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
 """The roles of the hosts that a recovery cannot do without."""
 
 
@@ -82,7 +82,9 @@ def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> 
     if report.interrupted:
         context.events.warn(f"\n{otherwise}")
 
-    server_reports = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
+    server_reports = {
+        name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & ESSENTIAL_ROLES
+    }
     raise_if_failed(replace(report, hosts=server_reports), otherwise)
     if report.failures:
         context.events.warn(f"Continuing without {list_some(list(report.failures), 'hosts')}, where only agents run")

@@ -22,10 +22,10 @@ from mesosctl.operations.backup import instances, trees
 from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.volumes import is_selected
 from mesosctl.shared.marathon_model import App, Pod, RunSpec, app_json, pod_json
-from mesosctl.shared.marathon_model.stated_strategy import states_strategy
+from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 from mesosctl.support.text import list_some
 
-GROUP = "group:"
+GROUP_KEY_PREFIX = "group:"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,7 +74,7 @@ class SavedApp:
         else:
             document = app_json(self.spec)
             parent, strategy_key = document, "upgradeStrategy"
-        if not states_strategy(self.spec):
+        if not has_explicit_strategy(self.spec):
             parent.pop(strategy_key, None)
         return specs.without_labels(specs.definition_of(document), *specs.OWN_LABELS)
 
@@ -115,8 +115,8 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
 def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
     """Yield the definitions of the selected groups, with their dependencies but without members, parents first."""
     for key, record in sorted(trees.decode_records(data).items()):
-        id = key.removeprefix(GROUP)
-        if key.startswith(GROUP) and id != "/" and is_selected(id, selection):
+        id = key.removeprefix(GROUP_KEY_PREFIX)
+        if key.startswith(GROUP_KEY_PREFIX) and id != "/" and is_selected(id, selection):
             yield {"id": id, "groups": [], "dependencies": list(record.get("dependencies", ()))}
 
 

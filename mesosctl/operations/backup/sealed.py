@@ -38,17 +38,17 @@ FORMAT = 1
 WITH_STREAMS = 2
 """The format of a file with streams."""
 MAGIC = b"mesosctl-backup "
-MAX_HEAD = 4096
+MAX_HEAD_BYTES = 4096
 COST = 2**17
 """Cost factor of scrypt: each guess at a passphrase takes about half a second and 128 MB."""
-NONCE = bytes(12)
+CONTENT_NONCE = bytes(12)
 """The nonce of the content. The nonces of frames are never all zeros."""
-FRAME = 2**20
+MAX_FRAME_BYTES = 2**20
 FRAME_SIZE = struct.Struct(">I")
 """The prefix of a frame, which holds its size."""
-TAG = 16
+TAG_BYTES = 16
 """The number of bytes that encryption adds: the size of the GCM tag."""
-COPY = "use another copy of it"
+DAMAGE_ADVICE = "use another copy of it"
 
 
 class Head(msgspec.Struct, frozen=True):
@@ -81,19 +81,23 @@ class Writer:
         self._file = file
         self._cipher = AESGCM(key)
         self._passphrase = passphrase
-        self._streams = 0
+        self._stream_count = 0
 
         format = WITH_STREAMS if has_streams else FORMAT
-        head = Head(format=format, release=__version__, size=len(content) + TAG, salt=salt, check=check)
+        head = Head(format=format, release=__version__, size=len(content) + TAG_BYTES, salt=salt, check=check)
         head_line = MAGIC + msgspec.json.encode(head) + b"\n"
-        file.write(head_line + self._cipher.encrypt(NONCE, content, head_line))
+        file.write(head_line + self._cipher.encrypt(CONTENT_NONCE, content, head_line))
 
     def add_stream(self, chunks: Iterable[bytes]) -> None:
         """Append a stream, split into encrypted frames and ended by an empty frame."""
-        stream = self._streams
-        self._streams += 1
+        stream = self._stream_count
+        self._stream_count += 1
 
-        pieces = (memoryview(chunk)[at : at + FRAME] for chunk in chunks for at in range(0, len(chunk), FRAME))
+        pieces = (
+            memoryview(chunk)[at : at + MAX_FRAME_BYTES]
+            for chunk in chunks
+            for at in range(0, len(chunk), MAX_FRAME_BYTES)
+        )
         end_marker = memoryview(b"")
         for number, piece in enumerate(itertools.chain(pieces, [end_marker])):
             self._file.write(FRAME_SIZE.pack(len(piece)))
@@ -102,7 +106,7 @@ class Writer:
     def read_back(self) -> Streams:
         """Open the streams that have been added so far. They can be read until the file is closed."""
         self._file.flush()
-        return Streams(Path(self._file.name), self._passphrase, self._streams)
+        return Streams(Path(self._file.name), self._passphrase, self._stream_count)
 
 
 class Streams:
@@ -116,7 +120,7 @@ class Streams:
         self._starts: list[int] = []
         self._sizes: list[int] = []
         with _open_for_reading(path) as file:
-            _, head = _parse_head(file.readline(MAX_HEAD), path)
+            _, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
             key, _ = _derive_keys(passphrase, head.salt)
             self._cipher = AESGCM(key)
             file.seek(head.size, os.SEEK_CUR)
@@ -140,10 +144,12 @@ class Streams:
 
         for number in itertools.count():
             (size,) = FRAME_SIZE.unpack(self._read_exactly(file, FRAME_SIZE.size))
-            if size > FRAME:
+            if size > MAX_FRAME_BYTES:
                 raise _make_damage_error(self._path)
             try:
-                piece = self._cipher.decrypt(_make_nonce(stream, number), self._read_exactly(file, size + TAG), None)
+                piece = self._cipher.decrypt(
+                    _make_nonce(stream, number), self._read_exactly(file, size + TAG_BYTES), None
+                )
             except InvalidTag:
                 raise _make_damage_error(self._path) from None
             if not piece:
@@ -153,7 +159,9 @@ class Streams:
     def _read_exactly(self, file: BinaryIO, size: int) -> bytes:
         data = file.read(size)
         if len(data) < size:
-            raise RefusedError("the file was truncated: it lacks data of volumes", where=str(self._path), fix=COPY)
+            raise RefusedError(
+                "the file was truncated: it lacks data of volumes", where=str(self._path), fix=DAMAGE_ADVICE
+            )
         return data
 
 
@@ -163,10 +171,10 @@ def read(path: Path) -> bytes:
     Only what needs no passphrase is checked: the header and the size. Raises RefusedError.
     """
     with _open_for_reading(path) as file:
-        head_line, head = _parse_head(file.readline(MAX_HEAD), path)
+        head_line, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
         content = bytearray()
         # The size in the header may be damaged and huge, so read in pieces instead of allocating it all at once.
-        while len(content) < head.size and (piece := file.read(min(FRAME, head.size - len(content)))):
+        while len(content) < head.size and (piece := file.read(min(MAX_FRAME_BYTES, head.size - len(content)))):
             content += piece
         # A file in format 1 must end here. Read any further bytes, so that the size check notices them.
         if head.format == FORMAT:
@@ -174,7 +182,9 @@ def read(path: Path) -> bytes:
 
     if len(content) != head.size:
         what = "was truncated" if len(content) < head.size else "was changed"
-        raise RefusedError(f"the file {what}: it has {len(content)} of {head.size} bytes", where=str(path), fix=COPY)
+        raise RefusedError(
+            f"the file {what}: it has {len(content)} of {head.size} bytes", where=str(path), fix=DAMAGE_ADVICE
+        )
     return head_line + content
 
 
@@ -192,11 +202,11 @@ def unseal(data: bytes, passphrase: Secret, path: Path) -> bytes:
         raise RefusedError(
             "the passphrase is wrong",
             where=str(path),
-            fix="if you are sure that it is right, the file was altered: " + COPY,
+            fix="if you are sure that it is right, the file was altered: " + DAMAGE_ADVICE,
         )
 
     try:
-        return AESGCM(key).decrypt(NONCE, memoryview(data)[len(head_line) :], head_line)
+        return AESGCM(key).decrypt(CONTENT_NONCE, memoryview(data)[len(head_line) :], head_line)
     except InvalidTag:
         raise _make_damage_error(path) from None
 
@@ -211,7 +221,7 @@ def _open_for_reading(path: Path) -> Iterator[BinaryIO]:
 
 
 def _make_damage_error(path: Path) -> RefusedError:
-    return RefusedError("the file was changed or damaged after it was written", where=str(path), fix=COPY)
+    return RefusedError("the file was changed or damaged after it was written", where=str(path), fix=DAMAGE_ADVICE)
 
 
 def _make_nonce(stream: int, frame: int) -> bytes:
@@ -224,10 +234,10 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
 
     Raises RefusedError if the line is missing or invalid, or if the format is unknown.
     """
-    line, newline, _ = data[:MAX_HEAD].partition(b"\n")
+    line, newline, _ = data[:MAX_HEAD_BYTES].partition(b"\n")
     text = line.removeprefix(MAGIC)
     if not data or (not newline and data.startswith(MAGIC)):
-        raise RefusedError("the file is empty or truncated", where=str(path), fix=COPY)
+        raise RefusedError("the file is empty or truncated", where=str(path), fix=DAMAGE_ADVICE)
 
     try:
         if not line.startswith(MAGIC):

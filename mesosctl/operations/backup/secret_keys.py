@@ -19,7 +19,7 @@ from mesosctl.operations.parts import secret_key_file
 from mesosctl.tasks import Stage
 from mesosctl.tasks.marathon.secret_keys import are_used, resources
 
-_STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()), resources)
+_INSTALL_KEYS_STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()), resources)
 
 
 def fetch(context: ClusterReader, data: Data) -> None:
@@ -62,4 +62,4 @@ def install(context: ClusterWriter, keys: SecretKeys) -> None:
     """Add a backup's keys to those on this machine and on Marathon's hosts. This is done before a restore."""
     if keys and are_used(context.cluster):
         secret_key_file.store_secret_keys(ClusterState(context.cluster.state_dir), keys)
-        run_steps(context, [_STEP], "Nothing was restored. Run this again.")
+        run_steps(context, [_INSTALL_KEYS_STEP], "Nothing was restored. Run this again.")

@@ -27,14 +27,14 @@ from mesosctl.clients.zookeeper import ForeignError
 from mesosctl.inspection.disasters import ABANDONED_NODE
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
-from mesosctl.operations.backup.znodes import OWN, ZooKeeper
+from mesosctl.operations.backup.znodes import INTERNAL_ROOT, ZooKeeper
 
 REGISTRY = "/registry"
 """The node that the programs of the bundled runtime read first.
 
 They refuse to start if it contains anything but a number (see `mesosctl.runtime.stored_data`).
 """
-UNFINISHED = b"0 run `mesosctl restore` again, it was interrupted "
+UNFINISHED_MARK = b"0 run `mesosctl restore` again, it was interrupted "
 """The content of the REGISTRY node during a restore, which keeps the programs from starting.
 
 It is followed by a JSON list with the names of the other trees that are being written.
@@ -117,7 +117,7 @@ def read_all(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
     Trees that belong to another ZooKeeper user cannot be read, and are only listed by name.
     """
     mesos, marathon = cluster.mesos.zk_path, cluster.marathon.zk_path
-    known_roots = (OWN, mesos, marathon)
+    known_roots = (INTERNAL_ROOT, mesos, marathon)
 
     others: Nodes = {}
     foreign = []
@@ -219,8 +219,8 @@ def find_interrupted_restore(data: Data) -> list[str] | None:
     """Return the names of the other trees that an interrupted restore was writing, or None if none was interrupted."""
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
-        if content.startswith(UNFINISHED):
-            listed: list[str] = json.loads(content.removeprefix(UNFINISHED))
+        if content.startswith(UNFINISHED_MARK):
+            listed: list[str] = json.loads(content.removeprefix(UNFINISHED_MARK))
             return listed
     return None
 
@@ -341,7 +341,7 @@ def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: 
 
     The masters and Marathons must be stopped. No Marathon can start until `write_marathon` has finished.
     """
-    mark = UNFINISHED + json.dumps(others).encode()
+    mark = UNFINISHED_MARK + json.dumps(others).encode()
     nodes = build_master_nodes(backup, read_all(zookeeper, cluster))
 
     # The marks keep the programs from starting on half-written data, if this is interrupted.

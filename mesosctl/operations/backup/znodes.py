@@ -22,7 +22,7 @@ from mesosctl.tasks.common import zookeeper_logins
 
 SETTLE_SECONDS = 60
 """How long to follow the changes of a tree after reading it, before giving up on a consistent copy."""
-OWN = "/zookeeper"
+INTERNAL_ROOT = "/zookeeper"
 """The tree that the ZooKeeper servers use themselves."""
 
 
@@ -34,7 +34,7 @@ class ZooKeeper:
         login.
         """
         self._client = client
-        self._private = private
+        self._private_root = private
 
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
         """Return the tree below `root` as it was at one moment, by relative path. It is empty if `root` does not exist.
@@ -92,7 +92,7 @@ class ZooKeeper:
         """
         from kazoo.security import CREATOR_ALL_ACL
 
-        return CREATOR_ALL_ACL if self._private and path.startswith(f"{self._private}/") else None
+        return CREATOR_ALL_ACL if self._private_root and path.startswith(f"{self._private_root}/") else None
 
     def add(self, nodes: Nodes) -> None:
         """Create those of `nodes` that do not exist yet, with their saved ACLs."""
@@ -116,7 +116,12 @@ class ZooKeeper:
 
         user = logins[0].partition(":")[0]
         ids = [Id("digest", make_digest_acl_credential(*login.split(":", 1))) for login in logins]
-        paths = ["/", OWN, f"{OWN}/quota", *(path for root in roots for path in _list_ancestors(root))]
+        paths = [
+            "/",
+            INTERNAL_ROOT,
+            f"{INTERNAL_ROOT}/quota",
+            *(path for root in roots for path in _list_ancestors(root)),
+        ]
         paths += [root + path for root in roots for path in self._read_tree(root)]
 
         new_acls = {}

@@ -49,13 +49,13 @@ from mesosctl.tasks.docker.repository import choose_engine_source as docker_sour
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 from mesosctl.tasks.zookeeper.package import locate_tarball
 
-UPLOADS = f"{STATE_DIR}/upload"
-SOURCE = f"{STATE_DIR}/source"
+UPLOAD_DIR = f"{STATE_DIR}/upload"
+PACKAGE_SOURCE_DIR = f"{STATE_DIR}/source"
 """The directory on the host that serves as the package source, while it is in use."""
-MARK = f"{STATE_DIR}/offline"
+OFFLINE_MARKER = f"{STATE_DIR}/offline"
 """A file that exists on hosts that were installed from a bundle."""
-MIRROR = "point these hosts at a mirror of their repositories, and install the others with --bundle and --limit"
-ARCHIVE_SIZE = 32_000_000
+MIRROR_ADVICE = "point these hosts at a mirror of their repositories, and install the others with --bundle and --limit"
+ARCHIVE_BYTES = 32_000_000
 """The size in bytes at which an archive of parts is closed, and the next one begun."""
 
 
@@ -90,7 +90,7 @@ class BundleSource:
         """The systems of hosts for which this bundle has no packages."""
         self._need_mirror: set[str] = set()
         """The hosts with a system for which no bundle can be made."""
-        self._conflicts = False
+        self._has_conflicts = False
         """Whether dependencies cannot be resolved on a host."""
         self._verified: set[str] = set()
 
@@ -146,7 +146,7 @@ class BundleSource:
         self.problems = {}
         self._other_systems = {}
         self._need_mirror = set()
-        self._conflicts = False
+        self._has_conflicts = False
 
         installs_software = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
         required_packages = {
@@ -201,7 +201,7 @@ class BundleSource:
             return result
         [host] = result.hosts
         if problems := self.problems.get(host):
-            fix = MIRROR if host in self._need_mirror else "make another bundle: mesosctl bundle create"
+            fix = MIRROR_ADVICE if host in self._need_mirror else "make another bundle: mesosctl bundle create"
             return replace(
                 result,
                 severity=Severity.ERROR,
@@ -229,7 +229,7 @@ class BundleSource:
             "names": "\n".join(" ".join(item.names) for _, item in required_packages),
             "images": "\n".join(f"{image.name} {image.layers}" for image in images),
             "form": LAYERS,  # the format with which `docker image inspect` identifies an image
-            "source": SOURCE,
+            "source": PACKAGE_SOURCE_DIR,
         }
 
         return (
@@ -255,7 +255,7 @@ class BundleSource:
             self.problems[host.name] = [f"it lacks {' '.join(names)} ({title})" for title, names in lacking.items()]
         elif errors:
             self.problems[host.name] = [f"its packages conflict with those on the host: {'; '.join(errors[:3])}"]
-            self._conflicts |= bool(answer.all("conflict"))
+            self._has_conflicts |= bool(answer.all("conflict"))
 
         images = {image.name: image for image in self.bundle.manifest.images}
         self.needs[host.name] = HostNeeds(
@@ -292,7 +292,7 @@ class BundleSource:
             ["the bundle does not match the hosts; nothing was changed:", *(f"  - {problem}" for problem in problems)]
         )
         if self._need_mirror:
-            return RefusedError(message, where=str(self._path), fix=MIRROR)
+            return RefusedError(message, where=str(self._path), fix=MIRROR_ADVICE)
 
         # The new bundle should have all that this one has, plus the systems that it lacks.
         systems = (*manifest.systems, *self._other_systems.values())
@@ -303,7 +303,9 @@ class BundleSource:
         ]
         system_options = "".join(dict.fromkeys(options))
 
-        hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
+        hint = (
+            ", with --package NAME for each of these packages that is missing or too old" if self._has_conflicts else ""
+        )
         missing_architectures = {system.architecture for system in self._other_systems.values()}
         missing_architectures -= {system.architecture for system in manifest.systems}
         arch_options = "".join(f" --arch {name}" for name in sorted(missing_architectures))
@@ -333,18 +335,18 @@ class BundleSource:
         descriptions += [plural(len(needs.images), "image")] if needs.images else []
         values = {
             "manager": needs.system.manager,
-            "source": SOURCE,
-            "archives": f"{UPLOADS}/*.tar",
+            "source": PACKAGE_SOURCE_DIR,
+            "archives": f"{UPLOAD_DIR}/*.tar",
             "sums": sums,
             "index": index,
-            "mark": MARK,
+            "mark": OFFLINE_MARKER,
             "state": digest,
         }
         not_uploaded = [member for member in members if _get_file_name(member) not in needs.there]
         return [
             Delivery(
                 name=f"{' and '.join(descriptions)} of the bundle ({size / 1e6:.0f} MB)",
-                check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {digest} ]',
+                check=f'[ "$(cat {PACKAGE_SOURCE_DIR}/complete 2>/dev/null)" = {digest} ]',
                 apply=render_script("operations/bundles/offline.sh", {})
                 + render_script("operations/bundles/offline_unpack.sh", values),
                 files=tuple(self._pack_archives(not_uploaded)),
@@ -358,10 +360,10 @@ class BundleSource:
         for member in members:
             group.append(member)
             size = sum(sizes[member] for member in group)
-            if size >= ARCHIVE_SIZE or member == members[-1]:
+            if size >= ARCHIVE_BYTES or member == members[-1]:
                 digests = "".join(self.bundle.manifest.files[member].sha256 for member in group)
                 name = hashlib.sha256(digests.encode()).hexdigest()
-                yield SentFile(f"{UPLOADS}/{name}.tar", size, partial(self.bundle.archive, group))
+                yield SentFile(f"{UPLOAD_DIR}/{name}.tar", size, partial(self.bundle.archive, group))
                 group = []
 
     def _make_image_resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -375,7 +377,7 @@ class BundleSource:
         images = self.bundle.manifest.images if needs.runs_images else ()
         for image in images:
             inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
-            file = f"{SOURCE}/{_get_file_name(image.file)}"
+            file = f"{PACKAGE_SOURCE_DIR}/{_get_file_name(image.file)}"
             resources.append(
                 Command(
                     name=f"image {image.name}",
@@ -386,8 +388,11 @@ class BundleSource:
             if cluster.tasks.image_retention:
                 resources.append(_protect_from_pruning(client, image.name))
 
-        cleanup = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
-        return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=cleanup)]
+        cleanup = f"rm -rf {PACKAGE_SOURCE_DIR} {UPLOAD_DIR}/*.tar"
+        return [
+            *resources,
+            Command(name="cleanup of uploaded files", check=f"[ ! -d {PACKAGE_SOURCE_DIR} ]", apply=cleanup),
+        ]
 
 
 def _protect_from_pruning(client: str, image: str) -> Command:
@@ -450,7 +455,9 @@ class _Index:
 def _use_bundle_packages(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a step's resources with the bundle as the source of their packages, and without added repositories."""
     resources = (item for item in step.resources(cluster, host, facts) if not adds_repository(item))
-    return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
+    return [
+        replace(item, local_source=PACKAGE_SOURCE_DIR) if isinstance(item, Packages) else item for item in resources
+    ]
 
 
 def adds_repository(item: Resource) -> bool:

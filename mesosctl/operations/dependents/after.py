@@ -14,7 +14,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from mesosctl.clients.answers import ShownSpec, decode_answer
+from mesosctl.clients.answers import AppOrPod, decode_answer
 from mesosctl.clients.specs import definition_of, is_pod
 from mesosctl.clients.state import AppState, build_states
 from mesosctl.errors import MesosctlError
@@ -25,7 +25,7 @@ from mesosctl.operations.dependents.listing import Listing
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
-from mesosctl.support.text import SHOWN, list_some, plural
+from mesosctl.support.text import MAX_LISTED_NAMES, list_some, plural
 from mesosctl.tasks.mesos.service import AGENT
 
 SETTLE_SECONDS = 180.0
@@ -39,9 +39,11 @@ QUIET_SECONDS = 5.0
 """How long to wait before printing which apps are being waited for."""
 POLL_SECONDS = 0.5
 
-END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
+TASK_ENDING_REFUSALS = frozenset(
+    {"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"}
+)
 """The ids of the refusals which warn that the tasks on their hosts will be stopped."""
-GIVE_UP_APPS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
+APP_LOSING_REFUSALS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
 """The ids of the refusals which warn that Marathon will lose all its apps."""
 
 
@@ -66,7 +68,7 @@ def select_working_apps(
       does not contact.
     """
     accepted = context.accepted.problems
-    if any(problem.id in GIVE_UP_APPS for problem in accepted):
+    if any(problem.id in APP_LOSING_REFUSALS for problem in accepted):
         return {}
 
     named = {*named, *(app for problem in accepted for app in problem.apps)}
@@ -89,7 +91,7 @@ def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> 
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
     # A refusal that lists apps has excused only those, so it does not excuse everything on its hosts.
     task_ending_refusals = (
-        problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps
+        problem for problem in context.accepted.problems if problem.id in TASK_ENDING_REFUSALS and not problem.apps
     )
     warned_names = {name for problem in task_ending_refusals for name in problem.hosts}
     warned = [host for host in context.cluster.hosts if host.name in warned_names]
@@ -180,9 +182,9 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
 
 
 def _decode_states(listed: Listing) -> dict[str, AppState]:
-    # A `ShownSpec` pairs the decoded answer with its raw JSON.
-    apps = (ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
-    pods = (ShownSpec(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
+    # A `AppOrPod` pairs the decoded answer with its raw JSON.
+    apps = (AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
+    pods = (AppOrPod(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
     return build_states([*apps, *pods])
 
 
@@ -207,10 +209,10 @@ def _read_revision(app: AppState) -> object:
 
 def _format_shortfalls(pending: Mapping[str, Shortfall]) -> Iterator[str]:
     """Yield a line for each of the first few apps, and then the number of the others."""
-    for id in sorted(pending)[:SHOWN]:
+    for id in sorted(pending)[:MAX_LISTED_NAMES]:
         yield f"  - {id}: {pending[id].reason}"
-    if len(pending) > SHOWN:
-        yield f"  - and {len(pending) - SHOWN} more"
+    if len(pending) > MAX_LISTED_NAMES:
+        yield f"  - and {len(pending) - MAX_LISTED_NAMES} more"
 
 
 def _make_broken_apps_error(context: ClusterReader, broken: Mapping[str, Shortfall]) -> MesosctlError:

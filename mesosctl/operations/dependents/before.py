@@ -50,7 +50,7 @@ LOST_HOST = "lost-host"
 LOST_OWNER = "lost-owner"
 LOST_AUTHORITY = "lost-authority"
 
-_SHOWN = 20
+_MAX_LISTED_DEPENDENTS = 20
 """How many dependents a message lists by name."""
 
 
@@ -96,8 +96,8 @@ class Loss(NamedTuple):
 
     def __str__(self) -> str:
         names = [dependent.name for dependent in self.dependents]
-        more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
-        return f"{self.withdrawal.what}: {', '.join(names[:_SHOWN])}{more}"
+        more = f" and {len(names) - _MAX_LISTED_DEPENDENTS} more" if len(names) > _MAX_LISTED_DEPENDENTS else ""
+        return f"{self.withdrawal.what}: {', '.join(names[:_MAX_LISTED_DEPENDENTS])}{more}"
 
     def to_refusal(self) -> Problem:
         """Return the problem that stops the operation until the operator accepts this loss."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from mesosctl.clients.answers import ShownSpec, decode_answer
+from mesosctl.clients.answers import AppOrPod, decode_answer
 from mesosctl.clients.state import AppState, build_states
 from mesosctl.engine.run import Run
 from mesosctl.model import Host
@@ -66,8 +66,8 @@ def restart_and_wait(
 
 def _decode_docker_apps(listed: Listing) -> dict[str, AppState]:
     apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
-    # A `ShownSpec` pairs the decoded answer with its raw JSON.
-    return build_states(ShownSpec(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
+    # A `AppOrPod` pairs the decoded answer with its raw JSON.
+    return build_states(AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
 
 
 def _find_recovering_apps(

@@ -40,23 +40,23 @@ def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
     results = {host.name: ExecResult(host=host.name) for host in run.hosts}
     error: BaseException | None = None
 
-    def work(host: Host) -> None:
+    def execute_on_host(host: Host) -> None:
         result = results[host.name]
 
-        def take(line: str) -> None:
+        def handle_line(line: str) -> None:
             masked = run.mask(line)
             result.lines.append(masked)
             on_line(host.name, masked)
 
         connection, timeout = run.connection(host), run.options.host_timeout
-        result.status = run_command(connection, host.name, command, take, joined=True, timeout=timeout).status
+        result.status = run_command(connection, host.name, command, handle_line, joined=True, timeout=timeout).status
         if result.status:
             raise TransportError(EXIT_STATUS, f"exited with status {result.status}", host=host.name)
 
     audit.record_begin(run.cluster, run.report, run.mask)
     started = time.monotonic()
     try:
-        run.on_hosts("exec", run.alive, work)
+        run.on_hosts("exec", run.alive, execute_on_host)
     except KeyboardInterrupt:
         run.report.interrupted = True
     except BaseException as problem:

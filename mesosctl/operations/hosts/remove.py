@@ -41,7 +41,7 @@ from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
 from mesosctl.support.addresses import is_address
 
-AGAIN = "then run this again"
+RETRY_ADVICE = "then run this again"
 """The end of the advice that is printed after a failure."""
 
 
@@ -155,7 +155,7 @@ class FinishDeparture(Operation[Update, Outcome]):
     def preview(self, plan: Update, context: ClusterReader) -> Update:
         plan = super().preview(plan, context)
         if plan.report:
-            raise_if_failed(plan.report, AGAIN)
+            raise_if_failed(plan.report, RETRY_ADVICE)
 
         # Even if no host differs, `apply` must run to delete the departure marker. That needs no confirmation.
         plan = replace(plan, pending=True, question=plan.question if plan.pending else "")
@@ -253,7 +253,7 @@ def _add_agent_to_plan(plan: Departure, context: ClusterReader, successor: str) 
     """
     with context.open_run() as run:
         run.gather()
-    raise_if_failed(run.report, AGAIN)
+    raise_if_failed(run.report, RETRY_ADVICE)
     mesos_facts = run.facts[plan.host.name].mesos
     plan = replace(plan, holdings=list_workloads_at_risk(context))
 
@@ -354,7 +354,7 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
     idle = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
     hosts = tuple(idle if host.name == idle.name else host for host in context.cluster.hosts)
     without_server = context.with_cluster(replace(context.cluster, hosts=hosts))
-    raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), AGAIN)
+    raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), RETRY_ADVICE)
 
 
 def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
@@ -369,18 +369,19 @@ def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume
         # just before the step that deletes the data.
         deletion_index = [step.stage for step in steps].index(reset.DATA)
         steps.insert(deletion_index + 1, kept_volumes.build_step(kept))
-    raise_if_failed(context.apply_steps(steps, revert=True, release_locks=True), AGAIN)
+    raise_if_failed(context.apply_steps(steps, revert=True, release_locks=True), RETRY_ADVICE)
 
     if hosts_needing_key:
         context.events.warn(
-            f"warning: {host.name}: {reset.KEY_KEPT}. `keys revoke` no longer reaches this host: once you have another "
+            f"warning: {host.name}: {reset.KEY_KEPT_NOTE}. "
+            "`keys revoke` no longer reaches this host: once you have another "
             f"way in, delete the lines with mesosctl-{context.cluster.name} from authorized_keys of all its accounts"
         )
 
 
 def update_other_hosts(context: ClusterWriter, name: str) -> None:
     """Apply the inventory, which no longer lists the host `name`, and delete that host's departure marker."""
-    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), AGAIN)
+    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), RETRY_ADVICE)
     get_departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 

@@ -123,7 +123,7 @@ class Replace(Operation[Succession, Outcome]):
             return Outcome()
 
         joined = remove.write_inventory(context, old.name, plan.inventory)
-        raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.AGAIN)
+        raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.RETRY_ADVICE)
 
         # Plan the departure again, now that the new host has joined. It must not lose more than the operator confirmed.
         departure = self._plan_departure(joined, plan.new)

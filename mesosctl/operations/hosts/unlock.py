@@ -12,7 +12,7 @@ from dataclasses import dataclass
 
 from mesosctl.engine import probe
 from mesosctl.engine.lock import build_unlock_script, is_running_here
-from mesosctl.engine.lock_holder import FINISHING, Holder, describe_locks, group_by_run
+from mesosctl.engine.lock_holder import WAIT_ADVICE, Holder, describe_locks, group_by_run
 from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError
 from mesosctl.model import Host
@@ -70,7 +70,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
                     fix="wait for it to finish, or stop it with Ctrl-C: it releases its locks itself",
                 )
         if any(holder.program for holder in holders.values()):
-            raise RefusedError(describe_locks(holders), fix=FINISHING)
+            raise RefusedError(describe_locks(holders), fix=WAIT_ADVICE)
 
         return UnlockPlan(pending=bool(holders), question=QUESTION, holders=holders, report=run.report)
 

@@ -38,7 +38,7 @@ from mesosctl.tasks.zookeeper import configuration, service, tls
 from mesosctl.tasks.zookeeper.members import MemberChange
 
 STAGE = "zookeeper"
-RESTARTS = {
+RESTART_REASONS = {
     TlsPhase.OFF: "without TLS",
     TlsPhase.ACCEPTED: "to accept TLS as well",
     TlsPhase.USED: "to use TLS among the servers",
@@ -81,7 +81,9 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
     names = _list_members(cluster)
     for phase in phases:
         if not mode.write:
-            result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
+            result = Result(
+                resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTART_REASONS[phase]}"
+            )
             for name in names:
                 run.stage_report(cluster.host(name), STAGE).results.append(result)
             continue

@@ -47,7 +47,7 @@ from mesosctl.tasks.ssh.keys import extract_key, list_revoked_keys
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
-TO_BE_MADE = Keys(
+PLACEHOLDER_KEYS = Keys(
     operator_public="(the operator's new public key)",
     node_public="(the nodes' new public key)",
     node_private=Secret("to be made", "(the nodes' new private key)"),
@@ -75,7 +75,7 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
     # Another control machine has set the hosts up, so only take over the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
         # Without a placeholder, `merge_keys_from_hosts` would give this machine no nodes' key.
-        keys = replace(keys, node_public=keys.node_public or TO_BE_MADE.node_public)
+        keys = replace(keys, node_public=keys.node_public or PLACEHOLDER_KEYS.node_public)
         keys = merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
         if keys.node_private:
             return keys
@@ -85,7 +85,7 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
     if store:
         keys = ensure_keys(cluster)
     if not keys.operator_public:
-        keys = TO_BE_MADE
+        keys = PLACEHOLDER_KEYS
     return merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
 
 

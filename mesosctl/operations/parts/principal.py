@@ -26,12 +26,12 @@ from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 
 STAGE = MARATHON.stage
 """The stage of a run before which the principal is changed."""
-ABSENCE = 300
+AUTO_START_SECONDS = 300
 """After how many seconds a stopped agent starts by itself, in case mesosctl dies.
 
 This is well within the 15 minutes for which executors wait for their agent.
 """
-AWAY = "/run/mesosctl-agent-away"
+AUTO_START_FILE = "/run/mesosctl-agent-away"
 """The file that exists on an agent's host while that automatic start is pending."""
 
 
@@ -48,11 +48,11 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     # Make a dry run of the command that makes a master forget the old principal. If it would run, a master knows it.
     results: list[Result] = []
 
-    def look(host: Host) -> None:
+    def check_master(host: Host) -> None:
         forget_command = principal.build_forget_command(cluster, host, run.facts[host.name])
         results.extend(run.dry_run(host, [forget_command]).results.values())
 
-    run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, shown=False)
+    run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], check_master, shown=False)
     return any(result.status is Status.PENDING for result in results)
 
 
@@ -110,7 +110,7 @@ def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
 
     # Only now may the agents return.
     agents = [host for host in run.alive if host.has(Role.AGENT)]
-    _apply_resources(run, {host.name: [_BACK, *resources_to_start(AGENT.stage, host)] for host in agents})
+    _apply_resources(run, {host.name: [_CANCEL_AUTO_START, *resources_to_start(AGENT.stage, host)] for host in agents})
 
 
 def _is_involved(host: Host) -> bool:
@@ -142,13 +142,18 @@ def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> 
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"
     # The file has the PID of the shell that stopped the agent, which the background process gets as `$0`. So a process
     # left by an earlier attempt does nothing.
-    later = f'sleep {ABSENCE}; [ "$(cat {AWAY})" != $0 ] || {{ rm {AWAY}; {start}; }}'
+    later = f'sleep {AUTO_START_SECONDS}; [ "$(cat {AUTO_START_FILE})" != $0 ] || {{ rm {AUTO_START_FILE}; {start}; }}'
     return [
-        replace(item, apply=f"echo $$ >{AWAY}; setsid sh -c '{later}' $$ </dev/null >/dev/null 2>&1 &\n{item.apply}")
+        replace(
+            item,
+            apply=f"echo $$ >{AUTO_START_FILE}; setsid sh -c '{later}' $$ </dev/null >/dev/null 2>&1 &\n{item.apply}",
+        )
         for item in services.make_stop_step(AGENT).resources(cluster, host, facts)
         if isinstance(item, Command)
     ]
 
 
-_BACK = Command(name=f"{AGENT.service} comes back", check=f"[ ! -e {AWAY} ]", apply=f"rm {AWAY}")
+_CANCEL_AUTO_START = Command(
+    name=f"{AGENT.service} comes back", check=f"[ ! -e {AUTO_START_FILE} ]", apply=f"rm {AUTO_START_FILE}"
+)
 """Cancels the automatic start of the agent."""

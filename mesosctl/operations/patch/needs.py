@@ -23,9 +23,9 @@ from mesosctl.support.text import list_some
 from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
 
-REQUESTED = "/run/mesosctl-reboot-requested"
+REBOOT_MARKER = "/run/mesosctl-reboot-requested"
 """A file that exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""
-DRAINED = f"{STATE_DIR}/drained-for-patching"
+DRAIN_MARKER = f"{STATE_DIR}/drained-for-patching"
 """A file that exists while `patch` or `reboot` keeps the agent drained. It contains the name of that command.
 
 An agent that its operator has drained has no such file, and so stays drained afterwards.
@@ -33,7 +33,7 @@ An agent that its operator has drained has no such file, and so stays drained af
 ON_REQUEST = "requested"
 """The reason for a reboot that the operator has asked for."""
 
-_ENGINE = re.compile(r"(docker|moby|containerd)([.-].*)?|runc")
+_DOCKER_ENGINE_PACKAGE = re.compile(r"(docker|moby|containerd)([.-].*)?|runc")
 """Packages whose update restarts the Docker engine, and with it the containers."""
 
 
@@ -54,7 +54,7 @@ class Needs:
 
     @property
     def restarts_containers(self) -> bool:
-        return any(_ENGINE.fullmatch(name) for name in self.updates)
+        return any(_DOCKER_ENGINE_PACKAGE.fullmatch(name) for name in self.updates)
 
     @property
     def any(self) -> bool:
@@ -85,7 +85,7 @@ def gather_needs(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) ->
         # A reboot alone asks no package manager, and so needs no proxy.
         resource = make_updates_resource(run.cluster, host, facts[host.name]) if with_updates else Updates(manager="")
         held = " ".join(resource.held)
-        variables = {"requested": REQUESTED, "drained": DRAINED, "manager": resource.manager, "held": held}
+        variables = {"requested": REBOOT_MARKER, "drained": DRAIN_MARKER, "manager": resource.manager, "held": held}
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in resource.proxy)
         return exports + render_script("operations/patch/needs.sh", variables)
 

@@ -90,7 +90,7 @@ class Patch(Operation[PatchPlan, Patched]):
         """Take the hosts through their turns, batch by batch."""
         # Mark all hosts first, so that a resumed run knows which of them still have to reboot.
         if not self.with_updates and not plan.is_resumed:
-            turn.apply_quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
+            turn.apply_quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST_REBOOT)
 
         rebooted: list[str] = []
         for batch, done in self._choose_batches(plan, context):

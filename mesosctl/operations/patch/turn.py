@@ -29,12 +29,16 @@ from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 
 POLL = 1.0
-STOPPED = "the remaining hosts were not changed. Fix this, then run the same command again"
+FAILURE_ADVICE = "the remaining hosts were not changed. Fix this, then run the same command again"
 
-REQUEST = Command(name="reboot request", check=f"[ -e {needs.REQUESTED} ]", apply=f": >{needs.REQUESTED}")
+REQUEST_REBOOT = Command(
+    name="reboot request", check=f"[ -e {needs.REBOOT_MARKER} ]", apply=f": >{needs.REBOOT_MARKER}"
+)
 """Marks a host as one that still has to reboot."""
-_UPDATES = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.make_updates_resource(*given)])
-_FORGET_DRAIN = Command(name="end of the drain", check=f"[ ! -e {needs.DRAINED} ]", apply=f"rm {needs.DRAINED}")
+_UPDATES_STEP = Step(tasks.Stage("updates", "OS updates", ()), lambda *given: [needs.make_updates_resource(*given)])
+_FORGET_DRAIN = Command(
+    name="end of the drain", check=f"[ ! -e {needs.DRAIN_MARKER} ]", apply=f"rm {needs.DRAIN_MARKER}"
+)
 
 
 def apply_quietly(context: ClusterWriter, command: Command) -> None:
@@ -46,7 +50,7 @@ def apply_quietly(context: ClusterWriter, command: Command) -> None:
         run.on_hosts(
             context.action, run.hosts, lambda host: run.apply(host, context.action, [command], APPLY, unlock=False)
         )
-    raise_if_failed(run.report, STOPPED)
+    raise_if_failed(run.report, FAILURE_ADVICE)
 
 
 def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
@@ -62,7 +66,7 @@ def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: f
     if working := wait_until(status_if_working, timeout=timeout, interval=POLL):
         return working
     names = ", ".join(broken) or "the cluster"
-    fix = f"`mesosctl doctor` says why; {STOPPED}"
+    fix = f"`mesosctl doctor` says why; {FAILURE_ADVICE}"
     raise MesosctlError(f"the services of {names} are still not working after {timeout:g} s", fix=fix)
 
 
@@ -91,7 +95,7 @@ class Batch:
         if is_drained:
             self._drain_agents(self.turns)
         if outdated := [host for host in self.hosts if needs_by_host[host.name].updates]:
-            raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES]), STOPPED)
+            raise_if_failed(self.context.on(*outdated).apply_steps([_UPDATES_STEP]), FAILURE_ADVICE)
             needs_by_host |= self._gather_needs(outdated)
 
         # The updates may have made a reboot necessary.
@@ -121,7 +125,7 @@ class Batch:
         with self.context.on(*hosts).open_run() as run:
             answers = needs.gather_needs(run, self.context.facts, with_updates=False)
         if of_all:
-            raise_if_failed(run.report, STOPPED)
+            raise_if_failed(run.report, FAILURE_ADVICE)
         return answers
 
     def _drain_agents(self, turns: Sequence[Turn]) -> None:
@@ -144,8 +148,8 @@ class Batch:
             if agent and not agent.deactivated:
                 in_service.append(host)
         if in_service:
-            write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAINED}"
-            record = Command(name="record of the drain", check=f"[ -s {needs.DRAINED} ]", apply=write)
+            write = f"mkdir -p {STATE_DIR} && echo {self.context.action} >{needs.DRAIN_MARKER}"
+            record = Command(name="record of the drain", check=f"[ -s {needs.DRAIN_MARKER} ]", apply=write)
             apply_quietly(self.context.on(*in_service), record)
 
         # Before the first agent is drained, deactivate the others, so that no task moves within the batch.
@@ -175,8 +179,8 @@ class Batch:
         start = (
             f"if [ -d /run/systemd/system ]; then systemd-run -q {later}; else setsid -f {later} >/dev/null 2>&1; fi"
         )
-        check = f"grep -qsx {attempt} {needs.REQUESTED}"
-        command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REQUESTED} && {start}")
+        check = f"grep -qsx {attempt} {needs.REBOOT_MARKER}"
+        command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REBOOT_MARKER} && {start}")
         apply_quietly(self.context.on(*hosts), command)
 
         # A host's lock does not survive its reboot.
@@ -193,7 +197,7 @@ class Batch:
 
         self._wait_or_fail(
             are_back,
-            lambda: f"{_names(away)} did not come back within {self.timeout:g} s of the reboot",
+            lambda: f"{_format_host_names(away)} did not come back within {self.timeout:g} s of the reboot",
             "check the console",
         )
 
@@ -225,7 +229,8 @@ class Batch:
         self._wait_or_fail(
             have_recovered,
             lambda: (
-                f"{', '.join(lagging)} did not recover within {self.timeout:g} s of the return of {_names(self.hosts)}"
+                f"{', '.join(lagging)} did not recover within {self.timeout:g} s "
+                f"of the return of {_format_host_names(self.hosts)}"
             ),
             "`mesosctl app list` says why",
         )
@@ -234,8 +239,8 @@ class Batch:
         """Poll until `holds()` is true. On timeout, raise MesosctlError with the message from `what()`."""
         # Requests fail while the host is down, or a leader is being elected.
         if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
-            raise MesosctlError(what(), fix=f"{advice}; {STOPPED}")
+            raise MesosctlError(what(), fix=f"{advice}; {FAILURE_ADVICE}")
 
 
-def _names(hosts: Sequence[Host]) -> str:
+def _format_host_names(hosts: Sequence[Host]) -> str:
     return host_list((host.name for host in hosts), 60)

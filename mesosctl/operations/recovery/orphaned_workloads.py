@@ -27,7 +27,7 @@ from mesosctl.operations.backup.recovery_steps import run_steps
 from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.operations.parts import services
 from mesosctl.problems import Problem
-from mesosctl.shared.disk_space import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.flags import build_marathon_flags
@@ -36,7 +36,7 @@ from mesosctl.tasks.mesos.flags import agent_flags
 
 LOST_VOLUMES = "lost-volumes"
 """The id with which the operator accepts the loss of volumes: `--accept lost-volumes`."""
-COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"
+EXPORT_FIRST_ADVICE = "save the data that you need first: mesosctl volume export APP FILE"
 END_SECONDS = 90
 """How long `await_release` waits at most for the orphaned tasks to be killed."""
 OFFER_SECONDS = 15
@@ -98,7 +98,7 @@ class Losses:
     def _describe_fate(self, volume: Volume) -> str:
         if self.goes_to_trash(volume):
             return f"will go to the trash, for {self.trash[volume.host]}{self.trash_caveats.get(volume.id, '')}"
-        return TOO_FULL if volume.host in self.trash else "will be deleted: this agent has no trash"
+        return TOO_FULL_FOR_TRASH if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def find_refusals(self, reason: str) -> Iterator[Problem]:
         """Yield one refusal if any volume may be released. `reason` explains why Marathon's state lacks the volumes."""
@@ -106,7 +106,7 @@ class Losses:
             hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
             apps = tuple(sorted({volume.app for volume in self.volumes}))
             text = "\n    ".join([f"{reason}:", *lines])
-            yield Problem(LOST_VOLUMES, hosts, text, COPY_FIRST, apps=apps, may_be_accepted=True)
+            yield Problem(LOST_VOLUMES, hosts, text, EXPORT_FIRST_ADVICE, apps=apps, may_be_accepted=True)
 
 
 def gather_workloads(context: ClusterReader) -> Workloads:

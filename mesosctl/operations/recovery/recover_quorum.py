@@ -33,7 +33,12 @@ from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.addresses import AddressKind
 from mesosctl.operations.backup import server_files, trees
-from mesosctl.operations.backup.recovery_steps import BEFORE_MARATHON, DECISIVE, make_stop_steps, run_steps
+from mesosctl.operations.backup.recovery_steps import (
+    ESSENTIAL_ROLES,
+    STAGES_BEFORE_MARATHON,
+    make_stop_steps,
+    run_steps,
+)
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
@@ -53,12 +58,12 @@ from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper.members import get_server_data
 from mesosctl.templates.filters import sh
 
-ANSWER = "off"
+CONFIRMATION_WORD = "off"
 """The word that the operator must type to confirm."""
-AGAIN = "The recovery is not finished. Run the same command again."
-NO_ANSWER = ("unreachable", "timeout", "unresolvable", "proxy-command")
+RETRY_ADVICE = "The recovery is not finished. Run the same command again."
+SWITCHED_OFF_CAUSES = ("unreachable", "timeout", "unresolvable", "proxy-command")
 """The causes with which an SSH login fails if the host is switched off."""
-OVERRIDDEN = (
+WAIVED_SAFETY_CHECKS = (
     *("zookeeper-members", "zookeeper-unfinished", "zookeeper-data"),
     *("mesos-master-left", "mesos-quorum-to-one", "mesos-quorum-step"),
 )
@@ -152,7 +157,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         newest_data = next(iter(survivors.values())).extract_data(new_context.cluster)
 
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
-        rebuilding = new_context.accepting(*OVERRIDDEN)
+        rebuilding = new_context.accepting(*WAIVED_SAFETY_CHECKS)
         steps = [
             _make_step("prepare"),
             *_make_install_steps(new_context),
@@ -161,8 +166,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         ]
         lost_hosts = host_list(self.list_lost_hosts(), 60)
         return Rebuild(
-            question=f"{is_or_are} {lost_hosts} permanently switched off? To confirm, type {ANSWER}",
-            answer=ANSWER,
+            question=f"{is_or_are} {lost_hosts} permanently switched off? To confirm, type {CONFIRMATION_WORD}",
+            answer=CONFIRMATION_WORD,
             changes=[PlannedRun(rebuilding, steps), PlannedRun(new_context, services.make_start_steps())],
             lost=self._lost,
             inventory=inventory,
@@ -184,12 +189,12 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
     def apply(self, plan: Rebuild, context: ClusterWriter) -> Outcome:
         """Rebuild the ensemble, restart the other services, and give up what ran on the lost hosts."""
-        new_context = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
+        new_context = context.with_inventory(plan.inventory).accepting(*WAIVED_SAFETY_CHECKS)
 
         # Each call is a separate run, which raises an error if a server fails. Within a single run, the other servers
         # would carry on without the failed one.
         def run(*steps: Step) -> None:
-            run_steps(new_context, list(steps), AGAIN)
+            run_steps(new_context, list(steps), RETRY_ADVICE)
 
         # Cut off the lost hosts, stop the services, copy the data, and write the new configuration.
         run(Step(tasks.get_stage("prepare"), _resources_for_prepare), *_make_install_steps(new_context))
@@ -202,13 +207,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         run(Step(tasks.Stage("newest", "The newest server", ()), partial(_resources_to_start_newest, plan)))
         start_zookeeper = services.make_start_steps()[0]
         start_steps = [start_zookeeper, *_make_client_steps()]
-        run(*(step for step in start_steps if step.stage.name in BEFORE_MARATHON))
+        run(*(step for step in start_steps if step.stage.name in STAGES_BEFORE_MARATHON))
 
         # A new master does not know the tasks of a lost agent, so Marathon learns that they are gone only when it
         # subscribes. The agents must therefore be marked as gone before Marathon starts.
         for host in plan.lost:
             remove.mark_agent_gone(new_context, host)
-        run(*(step for step in start_steps if step.stage.name not in BEFORE_MARATHON))
+        run(*(step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON))
 
         # Tell Marathon that the volumes on the lost hosts are gone, and tear down its earlier registrations.
         for host in plan.lost:
@@ -243,7 +248,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         unreachable = [
             host.name
             for host in new_context.cluster.hosts
-            if host.roles & DECISIVE and host.name not in new_context.facts
+            if host.roles & ESSENTIAL_ROLES and host.name not in new_context.facts
         ]
         if unreachable:
             all_lost_hosts = " ".join([*self.list_lost_hosts(), *unreachable])
@@ -264,7 +269,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             failure = logins.failures.get(host.name)
             # A forwarded port refuses connections when the machine behind it is off.
             is_forwarded = failure is not None and failure.cause == "refused" and _may_be_forwarded(host)
-            if not failure or not (failure.cause in NO_ANSWER or is_forwarded):
+            if not failure or not (failure.cause in SWITCHED_OFF_CAUSES or is_forwarded):
                 reached_from[host.name].append("this machine")
 
         # Let the other hosts try the ports of the lost ones.

@@ -28,19 +28,19 @@ from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
-from mesosctl.operations.preconditions import LOST, require_all_hosts_selected
+from mesosctl.operations.preconditions import LOST_HOST_ADVICE, require_all_hosts_selected
 from mesosctl.security import certificates, held, vault
 from mesosctl.security.secured import apply_vault
 from mesosctl.support.text import host_list
-from mesosctl.tasks.common import configuration_directory, has_made_login
+from mesosctl.tasks.common import configuration_directory, has_generated_credentials
 from mesosctl.tasks.mesos.security import SEEDS
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.zookeeper.tls import KEYSTORE
 from mesosctl.templates.filters import sh
 
-KEPT = ".before-recovery"
+REPLACED_VAULT_SUFFIX = ".before-recovery"
 """The suffix of the copy that is kept if this machine had a vault that was not the cluster's."""
-FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "key.pem")
+SECRET_FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "key.pem")
 """The files that are read from each host's configuration directory."""
 
 HostFiles = Mapping[str, str]
@@ -103,7 +103,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
             # Skip the safety checks against changing the credentials of frameworks and of ZooKeeper.
-            rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
+            rotating = context.accepting(secure.FRAMEWORK_AUTHENTICATION_CHECK, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
         if usable and usable is stored and not usable.is_recovering:
@@ -128,16 +128,16 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
             context.record_change("certificates and passwords")
             with lock_state_folder(state):
                 if plan.replaces:
-                    keep_copy(state.secrets, KEPT)
+                    keep_copy(state.secrets, REPLACED_VAULT_SUFFIX)
                 vault.write(state, plan.recovered)
 
         if plan.unreachable:
             raise MesosctlError(
                 "this machine has the cluster's passwords again, but they cannot be replaced while "
                 f"{host_list(plan.unreachable, 60)} cannot be reached",
-                fix=f"bring it back, and run this again. {LOST}",
+                fix=f"bring it back, and run this again. {LOST_HOST_ADVICE}",
             )
-        return secure.rotate_secrets(context.accepting(secure.FRAMEWORKS), pause=self._pause)
+        return secure.rotate_secrets(context.accepting(secure.FRAMEWORK_AUTHENTICATION_CHECK), pause=self._pause)
 
 
 def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
@@ -185,7 +185,7 @@ def _parse_generations(
 
     # If the inventory sets ZooKeeper's password itself, that password belongs to no generation, so generate one.
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
-    zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)]
+    zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_generated_credentials(cluster)]
     if not zookeeper_passwords:
         zookeeper_passwords = [vault.generate_password()]
 
@@ -220,11 +220,11 @@ def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
 
 def _read_host_files(context: ClusterReader) -> dict[str, HostFiles]:
     """Read `SECRET_FILES` and ZooKeeper's keystore from all reachable hosts, and return them by host name."""
-    paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
+    paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in SECRET_FILES} | {KEYSTORE: KEYSTORE}
     program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
     with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).open_run() as run:
         answers = ask(run, "secrets", lambda host: program)
-    raise_if_failed(run.report, secure.AGAIN)
+    raise_if_failed(run.report, secure.RUN_AGAIN_ADVICE)
     return {
         host: {name: base64.b64decode(answer.first(name)).decode(errors="replace") for name in paths}
         for host, answer in answers.items()

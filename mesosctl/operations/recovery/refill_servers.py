@@ -24,14 +24,14 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter, Reader
 from mesosctl.operations.parts import services
 from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.orphaned_workloads import Losses
-from mesosctl.operations.recovery.recover_quorum import AGAIN, fetch_server_states
+from mesosctl.operations.recovery.recover_quorum import RETRY_ADVICE, fetch_server_states
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems import Problem
 from mesosctl.support.text import host_list
 from mesosctl.tasks.zookeeper import minority
 from mesosctl.tasks.zookeeper.minority import Minority
 
-OVERRIDDEN = ("zookeeper-data", "zookeeper-members")
+OVERRIDDEN_CHECKS = ("zookeeper-data", "zookeeper-members")
 """The ids of the safety checks that this operation overrides.
 
 `zookeeper-members` would mistake an empty server that is configured, but not started yet, for an interrupted change of
@@ -104,11 +104,11 @@ class RefillServers(Operation[Refill, Outcome]):
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         """Stop the empty servers, install those that a quorum needs, and start them together with the survivors."""
         servers = plan.servers
-        # An empty server that has only lost its disk may still be running. `AGAIN` is the advice that is shown if a
-        # host fails.
-        run_steps(_select_hosts(context, servers.empty), make_stop_steps("zookeeper"), AGAIN)
-        run_steps(_select_hosts(context, servers.needed), _make_install_steps(), AGAIN)
-        run_steps(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps(), AGAIN)
+        # An empty server that has only lost its disk may still be running. `RETRY_ADVICE` is the advice that is shown
+        # if a host fails.
+        run_steps(_select_hosts(context, servers.empty), make_stop_steps("zookeeper"), RETRY_ADVICE)
+        run_steps(_select_hosts(context, servers.needed), _make_install_steps(), RETRY_ADVICE)
+        run_steps(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps(), RETRY_ADVICE)
         return Outcome()
 
 
@@ -145,7 +145,7 @@ def _require_same_members(context: ClusterReader, servers: Minority) -> None:
 
 def _select_hosts(context: Reader, names: tuple[str, ...]) -> Reader:
     """Return a context for these hosts, in which the safety checks of `OVERRIDDEN_CHECKS` are overridden."""
-    return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN)
+    return context.on(*map(context.cluster.host, names)).accepting(*OVERRIDDEN_CHECKS)
 
 
 def _make_install_steps() -> list[Step]:

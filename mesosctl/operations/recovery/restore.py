@@ -35,8 +35,8 @@ from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume, UnsavedInstance
 from mesosctl.operations.backup.recovery_steps import (
-    BEFORE_MARATHON,
-    DECISIVE,
+    ESSENTIAL_ROLES,
+    STAGES_BEFORE_MARATHON,
     make_client_stop_steps,
     run_steps,
     start_zookeeper,
@@ -168,7 +168,7 @@ class Restore(Operation[RestorePlan, Restored]):
         return [
             self._check_backup_intact,
             # The hosts of ZooKeeper, the masters and Marathon must all be reachable.
-            require_reachable(*DECISIVE),
+            require_reachable(*ESSENTIAL_ROLES),
             lambda context: check_marathon_kind(context.cluster, context.facts, self.data),
             self._check_can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),
@@ -250,7 +250,7 @@ class Restore(Operation[RestorePlan, Restored]):
             filled=self._select_unfilled(restored_data),
             fills=self._plan_fills(context.cluster, restored_data),
             places=instances.list_hosts_by_app(restored_data),
-            previous=list(self._list_set_aside_places(context.cluster, restored_data, workloads)),
+            previous=list(self._list_set_aside_paths(context.cluster, restored_data, workloads)),
             arrival=arrival,
         )
 
@@ -265,7 +265,7 @@ class Restore(Operation[RestorePlan, Restored]):
     def _select_data(self, arrival: outgrowing.Arrival | None) -> Data:
         return arrival.data if arrival else self.data
 
-    def _list_set_aside_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
+    def _list_set_aside_paths(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
         """Yield the host and the path at which the old contents of each replaced volume will be set aside."""
         instances_to_fill = {volume.instance for volume in self._select_unfilled(data)}
         replaced_ids = {volume.id for volume in instances.list_volumes(data) if volume.instance in instances_to_fill}
@@ -359,7 +359,7 @@ class Restore(Operation[RestorePlan, Restored]):
 
         with _open_for_writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, backup, plan.others)
-        run_steps(context, [step for step in start_steps if step.stage.name in BEFORE_MARATHON], UNFINISHED)
+        run_steps(context, [step for step in start_steps if step.stage.name in STAGES_BEFORE_MARATHON], UNFINISHED)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
 
         with _open_for_writing(context, "Marathon's state") as zookeeper:
@@ -370,7 +370,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 f"{list_some(empty_apps, 'in all')}: will start with an empty volume, because no agent has its old one"
             )
 
-        remaining_steps = [step for step in start_steps if step.stage.name not in BEFORE_MARATHON]
+        remaining_steps = [step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON]
         run_steps(context, remaining_steps, NOT_FILLED if plan.filled else NOT_STARTED)
         orphaned_workloads.await_release(context, plan.losses)
         return empty_apps

@@ -19,9 +19,9 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster
 from mesosctl.operations.setup import rendered
 
-COPIES = 100_000_000
+MAX_CHARACTERS_OF_COPIES = 100_000_000
 """How many characters all hosts' copies of a file may have together. Above that, the file is written once."""
-SHARED = "_shared"
+SHARED_FOLDER = "_shared"
 """The folder for files that are written once. No host can have this name."""
 
 
@@ -63,9 +63,9 @@ def _write_trees(
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
         _write_tree(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
-    if shared or (directory / SHARED).is_dir():
+    if shared or (directory / SHARED_FOLDER).is_dir():
         paths = {file.path for files in trees.values() for file in files}
-        _write_tree(f"{directory}/{SHARED}", shared.values(), gone=paths - shared.keys())
+        _write_tree(f"{directory}/{SHARED_FOLDER}", shared.values(), gone=paths - shared.keys())
 
 
 def _prepare_folder(directory: Path, force: bool) -> None:
@@ -85,11 +85,11 @@ def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) ->
     Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
     """
     # A file of at most this size stays within the limit even if every host has a copy.
-    harmless_size = COPIES // (len(trees) or 1)
+    harmless_size = MAX_CHARACTERS_OF_COPIES // (len(trees) or 1)
     counts = Counter(file for files in trees.values() for file in files if len(file.content) > harmless_size)
     shared: dict[str, rendered.Rendered] = {}
     for file, count in counts.items():
-        if count > 1 and len(file.content) * count > COPIES:
+        if count > 1 and len(file.content) * count > MAX_CHARACTERS_OF_COPIES:
             shared.setdefault(file.path, file)
     return shared
 

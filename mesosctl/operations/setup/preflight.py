@@ -24,12 +24,12 @@ from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 
-LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override", "authentication")
+IGNORED_BY_BOOTSTRAP = (SAFETY, "lock", "proxy-override", "authentication")
 """The checks whose results `bootstrap` ignores, because it deals with their subjects itself.
 
 The check for locks, for example, would find only the lock of `bootstrap`.
 """
-INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
+NOT_PRINTED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 """The checks whose warnings `bootstrap` does not print.
 
 These warnings only announce what `bootstrap` is about to install or change, which its plan shows anyway.
@@ -89,13 +89,13 @@ def check_new_hosts(context: ClusterReader) -> None:
     relevant: list[Problem] = []
     for problem in check_hosts(context).results:
         concerns_only_new_hosts = all(name in new_hosts for name in problem.hosts)
-        if concerns_only_new_hosts and get_check_id(problem) not in LEFT_TO_THE_RUN:
+        if concerns_only_new_hosts and get_check_id(problem) not in IGNORED_BY_BOOTSTRAP:
             relevant.append(problem)
 
     results = merge_problems(relevant)
     results.sort(key=lambda result: CHECKS.index(result.id))
     for warning in results:
-        if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
+        if warning.severity is Severity.WARNING and warning.id not in NOT_PRINTED_BY_BOOTSTRAP:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
             context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
 

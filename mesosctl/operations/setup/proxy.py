@@ -92,7 +92,7 @@ def _parse_proxy_url(url: str) -> ProxyUrl:
         raise UsageError(wrong.message or "this is not a proxy's URL", fix=fix) from None
     if address.username:
         what = "other users of this machine could read a login on the command line"
-        raise UsageError(what, fix=proxy_trial.ADD_LOGIN)
+        raise UsageError(what, fix=proxy_trial.ADD_LOGIN_ADVICE)
     return address.url
 
 

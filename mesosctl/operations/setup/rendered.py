@@ -13,7 +13,7 @@ from mesosctl.resources.types import Block, File, Resource, SettingLine
 from mesosctl.support.frozen import frozen
 from mesosctl.tasks import COMPONENT_NAMES, module_of
 
-OWN = frozenset({"ssh_keys", "zookeeper", "mesos", "marathon"})
+HOST_SPECIFIC_COMPONENTS = frozenset({"ssh_keys", "zookeeper", "mesos", "marathon"})
 """Components whose files may differ between hosts with the same roles."""
 
 
@@ -39,7 +39,7 @@ def render_all_hosts(cluster: Cluster, facts: Facts) -> dict[str, list[Rendered]
     cache: dict[tuple[str, frozenset[Role]], list[Rendered]] = {}
 
     def render_cached(name: str, host: Host) -> list[Rendered]:
-        if name in OWN:
+        if name in HOST_SPECIFIC_COMPONENTS:
             return render_component(name, cluster, host, facts)
         key = (name, host.roles)
         if key not in cache:

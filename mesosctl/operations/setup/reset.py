@@ -45,7 +45,7 @@ from mesosctl.tasks import Stage, identity, selinux
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.packages.tools import KEPT
+from mesosctl.tasks.packages.tools import KEPT_ON_RESET
 from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.status import majority
@@ -53,13 +53,13 @@ from mesosctl.tasks.zookeeper.members import get_server_data
 
 # The stages that only a reset has.
 TASKS = Stage("tasks", "Tasks of the agents", ())
-FORMER = Stage("former", "Services of removed roles", ())
-EARLIER = Stage("earlier", "Files of removed roles and settings", ())
+FORMER_SERVICES = Stage("former", "Services of removed roles", ())
+LEFTOVERS = Stage("earlier", "Files of removed roles and settings", ())
 RELEASES = Stage("releases", "Releases of Mesos", ())
 DATA = Stage("data", "Data and logs", ())
 NOTES = Stage("notes", "mesosctl's records on the host", ())
 
-KEY_KEPT = "the operator's key was kept, because mesosctl could not log in with any other key or password"
+KEY_KEPT_NOTE = "the operator's key was kept, because mesosctl could not log in with any other key or password"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -171,7 +171,7 @@ def _leaves_state_behind(context: ClusterReader) -> bool:
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
     """Add a note to the report for each of these hosts that has not failed, saying that the operator's key was kept."""
     for name in hosts - report.failures.keys():
-        report.hosts[name].notes.append(KEY_KEPT)
+        report.hosts[name].notes.append(KEY_KEPT_NOTE)
 
 
 def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_secrets: bool = False) -> list[Step]:
@@ -196,12 +196,12 @@ def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_s
         insert_before("zookeeper", Step(DATA, _list_data_deletions))
 
     if limit.stages is None:
-        insert_before("packages", Step(EARLIER, _list_leftovers))
+        insert_before("packages", Step(LEFTOVERS, _list_leftovers))
         reverted = [
             Step(NOTES, _list_own_files),
             Step(RELEASES, _list_last_undone),
             *reverted,
-            Step(FORMER, _list_former_services),
+            Step(FORMER_SERVICES, _list_former_services),
             Step(TASKS, _list_first_undone),
         ]
 
@@ -346,7 +346,9 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
     # Packages that the inventory no longer declares are removed, except those that the reset needs itself.
     declared_packages = {name for item in present if isinstance(item, Packages) for name in item.names}
-    packages = tuple(name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT)
+    packages = tuple(
+        name for name in facts.mesos.packages if name not in declared_packages and name not in KEPT_ON_RESET
+    )
     resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
 
     resources.append(ServiceRemoved(name="docker", manager=facts.init))
@@ -370,7 +372,7 @@ def _list_last_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
 
 def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster record."""
-    return [_make_notes_cleanup(), identity.make_reset_resource(), *map(revision.removed_file, revision.NAMES)]
+    return [_make_notes_cleanup(), identity.make_reset_resource(), *map(revision.removed_file, revision.RESOURCE_NAMES)]
 
 
 def _make_notes_cleanup() -> Resource:

@@ -48,7 +48,7 @@ class StartCluster(Operation[Plan, Outcome]):
             if host.name in outdated_hosts:
                 report.hosts[host.name].failure = HostFailure(
                     cause=authority.RETIRED_SECRETS,
-                    message=f"nothing was started: {authority.BEHIND}",
+                    message=f"nothing was started: {authority.HOST_BEHIND_MESSAGE}",
                     fix="`mesosctl bootstrap` gives it the current ones; then run this again",
                 )
                 continue

@@ -26,7 +26,7 @@ from mesosctl.inspection.disks import get_agent_headroom
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.storage.volume_data import PACK, PRELUDE, connect_to_host
 from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, is_whole_disk
-from mesosctl.shared.disk_space import COPY_PREFIX, DEFAULT_HEADROOM, MARGIN
+from mesosctl.shared.disk_space import COPY_PREFIX, DEFAULT_HEADROOM, FILLING_MARGIN
 from mesosctl.support.text import printable
 from mesosctl.transport import Dialogue
 
@@ -45,12 +45,12 @@ WAIT, COPY, SEND = b"w", b"c", b"s"
 """The orders: keep waiting, make the copy, and send the copy."""
 
 
-class NoCopy(MesosctlError):
+class CopyError(MesosctlError):
     """A copy cannot be made, or has been deleted. `what` is the reason."""
 
 
 @dataclass(frozen=True, slots=True)
-class Demand:
+class SpaceDemand:
     """The bytes that a copy needs, and those that are available on the device that holds it."""
 
     device: int
@@ -69,7 +69,7 @@ class LocalCopy:
         self._volume = volume
         self._pipe = pipe
         self._order = WAIT
-        self._ordering = threading.Lock()
+        self._order_lock = threading.Lock()
 
     @classmethod
     @contextmanager
@@ -85,11 +85,11 @@ class LocalCopy:
             finally:
                 ended.set()
 
-    def measure(self) -> Demand:
+    def measure(self) -> SpaceDemand:
         """Return how much space the copy needs, and how much there is. The task may still be running."""
         # The script answers `ready DEVICE NEEDED ROOM`.
         device, needed, room = map(int, self._read_answer().split()[1:])
-        return Demand(device, needed, max(room, 0))
+        return SpaceDemand(device, needed, max(room, 0))
 
     def make(self) -> None:
         """Make the copy, and wait until it is complete. Nothing may write to the volume meanwhile."""
@@ -104,7 +104,7 @@ class LocalCopy:
             raise self._make_failure()
 
     def _send_order(self, order: bytes) -> None:
-        with self._ordering:
+        with self._order_lock:
             self._order = order
             self._pipe.write(order)
 
@@ -112,7 +112,7 @@ class LocalCopy:
         # If the connection is lost, the thread that reads from it will notice and report that.
         with suppress(MesosctlError):
             while not ended.wait(REPEAT_SECONDS):
-                with self._ordering:
+                with self._order_lock:
                     self._pipe.write(self._order)
 
     def _read_answer(self) -> bytes:
@@ -123,11 +123,11 @@ class LocalCopy:
             line += more
         return line
 
-    def _make_failure(self) -> NoCopy:
+    def _make_failure(self) -> CopyError:
         """Wait for the script to exit, and return the error that says why it did."""
         status = self._pipe.finish()
         first_error_line = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
-        return NoCopy(REASONS.get(status) or printable(first_error_line), where=self._volume.host)
+        return CopyError(REASONS.get(status) or printable(first_error_line), where=self._volume.host)
 
 
 def build_script(volume: StoredVolume, headroom: float) -> str:
@@ -152,8 +152,8 @@ def build_script(volume: StoredVolume, headroom: float) -> str:
         # These two are thousandths of the disk that must stay free. The copy is made only if `ample_part` will still be
         # free afterwards. If other writers then leave less than `least_part`, the copy is deleted, well before the
         # agent would empty its trash.
-        "ample_part": round(1000 * (headroom + MARGIN)),
-        "least_part": round(1000 * (headroom + MARGIN / 2)),
+        "ample_part": round(1000 * (headroom + FILLING_MARGIN)),
+        "least_part": round(1000 * (headroom + FILLING_MARGIN / 2)),
         "tick_seconds": TICK_SECONDS,
         "patience_ticks": round(SILENCE_SECONDS / TICK_SECONDS),
         "no_room": NO_ROOM,

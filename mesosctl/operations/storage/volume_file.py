@@ -22,15 +22,15 @@ from pathlib import Path
 from typing import BinaryIO
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model.private_files import PRIVATE
+from mesosctl.model.private_files import PRIVATE_MODE
 from mesosctl.support.atomic_files import replacing_large
 
-BLOCK = tarfile.BLOCKSIZE
-CHUNK = 2**20
+BLOCK_SIZE = tarfile.BLOCKSIZE
+CHUNK_SIZE = 2**20
 ANNOUNCEMENT = "mesosctl-volume with a checksum in its last block"
 HEADER = tarfile.TarInfo.create_pax_global_header({"comment": ANNOUNCEMENT})
-CHECKSUM = b"mesosctl-volume sha256="
-END_OF_ARCHIVE = bytes(2 * BLOCK)
+CHECKSUM_PREFIX = b"mesosctl-volume sha256="
+END_OF_ARCHIVE = bytes(2 * BLOCK_SIZE)
 USTAR = slice(257, 262)
 """The bytes of a tar file's first header that contain the magic word `ustar`."""
 
@@ -51,7 +51,7 @@ class TarTarget:
     name: str
     stream: BinaryIO | None = None
 
-    def replaces(self) -> bool:
+    def check_overwrites(self) -> bool:
         """Return whether the export would overwrite an existing tar file, or an empty file.
 
         Raises RefusedError if it would overwrite any other file, or if the file cannot be created.
@@ -66,7 +66,7 @@ class TarTarget:
             return False
 
         with _refuse_on_read_error(self.name), path.open("rb") as present:
-            start = present.read(BLOCK)
+            start = present.read(BLOCK_SIZE)
         if start and start[USTAR] != b"ustar":
             raise RefusedError("exists and is not a tar file", where=self.name, fix="choose another file")
         return True
@@ -92,7 +92,7 @@ class TarTarget:
                 with path.open("wb") as stream:
                     yield stream
             else:
-                with replacing_large(path.resolve(), mode=PRIVATE) as stream:
+                with replacing_large(path.resolve(), mode=PRIVATE_MODE) as stream:
                     yield stream
         except OSError as error:
             what = f"cannot be written: {error.strerror}"
@@ -117,7 +117,7 @@ def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
     digest.update(checksum)
     # A tar that reads from a pipe exits at the end of the archive, so a separate write of the checksum could fail.
     stream.write(unwritten + checksum)
-    return FileSummary(size + BLOCK, digest.hexdigest())
+    return FileSummary(size + BLOCK_SIZE, digest.hexdigest())
 
 
 class TarSource:
@@ -158,16 +158,16 @@ class TarSource:
 
         # Always hold back the last two blocks. They are either the end of an ordinary archive, or the very last one is
         # the checksum, which covers only the bytes before it.
-        while more := self._read(CHUNK):
+        while more := self._read(CHUNK_SIZE):
             held_back += more
             chunk, held_back = held_back[: -len(END_OF_ARCHIVE)], held_back[-len(END_OF_ARCHIVE) :]
             digest.update(chunk)
             size += len(chunk)
             yield chunk
 
-        digest.update(held_back[:-BLOCK])
-        last_block = held_back[-BLOCK:]
-        has_checksum = last_block.startswith(CHECKSUM)
+        digest.update(held_back[:-BLOCK_SIZE])
+        last_block = held_back[-BLOCK_SIZE:]
+        has_checksum = last_block.startswith(CHECKSUM_PREFIX)
         if has_checksum and last_block != _make_checksum_block(digest.hexdigest()):
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
         # A file without a checksum is incomplete if its header announces one, or if it lacks tar's end marker.
@@ -184,7 +184,7 @@ class TarSource:
 
 
 def _make_checksum_block(sha256: str) -> bytes:
-    return (CHECKSUM + sha256.encode() + b"\n").ljust(BLOCK, b"\0")
+    return (CHECKSUM_PREFIX + sha256.encode() + b"\n").ljust(BLOCK_SIZE, b"\0")
 
 
 @contextmanager

@@ -54,11 +54,13 @@ PREFERRED_SECONDS = 10.0
 """How long to wait for a reservation on an agent that the plan has chosen, before trying the next."""
 RESERVE_SECONDS = 60.0
 """How long to wait for a reservation on an agent of Marathon's choice."""
-ALTERNATIVES = 2
+MAX_ALTERNATIVES = 2
 """How many other agents are tried by name if the plan's first choice gets no reservation, or lacks space or an
 image.
 """
-OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
+_DELETE_INSTEAD_ADVICE = (
+    "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
+)
 
 
 def list_agent_hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
@@ -212,7 +214,7 @@ class _Mover:
         If no agent can take an instance, the other instances are moved anyway, and UnfitTarget is raised at the end.
         """
         given_up = {loss.instance for loss in plan.losses}
-        preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
+        preferred = {move.instance: (move.to, *move.alternatives[:MAX_ALTERNATIVES]) for move in plan.moves}
         leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
 
         unplaced = []
@@ -253,7 +255,7 @@ class _Mover:
             return
 
         with self._cancel_on_failure(resident):
-            self._find_target(resident, preferred)
+            self._reserve_suitable_spare(resident, preferred)
             with self._residents.hold_with_lease(resident.id, HOLD_REASON) as stopped:
                 self._copy(stopped)
                 self._residents.switch(stopped)
@@ -274,7 +276,7 @@ class _Mover:
                 Residents(self._apis.marathon, patience=0).cancel(resident.id)
             raise
 
-    def _find_target(self, resident: Resident, preferred: Sequence[str]) -> None:
+    def _reserve_suitable_spare(self, resident: Resident, preferred: Sequence[str]) -> None:
         """Reserve a spare site on an agent that has the disk space and the images. The app keeps running meanwhile.
 
         The `preferred` agents are tried in order, and then any agent that Marathon picks. Raises UnfitTarget if none is
@@ -469,4 +471,4 @@ def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
 
 def _make_move_refusal(host: Host, reason: str, remedy: str) -> RefusedError:
     what = f"refused, nothing was deleted. The volumes of {host.name} cannot be moved now:\n    {reason}"
-    return RefusedError(what, fix=f"{remedy}; then run this again.\n  {OR_DELETE}")
+    return RefusedError(what, fix=f"{remedy}; then run this again.\n  {_DELETE_INSTEAD_ADVICE}")

@@ -17,7 +17,7 @@ from typing import TypeVar
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.context import ClusterWriter
-from mesosctl.operations.storage.local_copy import Demand, LocalCopy, NoCopy
+from mesosctl.operations.storage.local_copy import CopyError, LocalCopy, SpaceDemand
 from mesosctl.operations.storage.volume_data import read_volume
 from mesosctl.operations.storage.volume_users import Pauses
 from mesosctl.shared.marathon_model.answers.residents import Resident
@@ -50,7 +50,7 @@ class VolumeReader:
         self.pauses: list[Pause] = []
         self._context = context
         self._copies_locally = copies_locally
-        self._stops = Pauses(context)
+        self._stopper = Pauses(context)
         self._lost_copies: set[str] = set()
         """The ids of the instances whose local copy was lost. No second copy is made for them."""
 
@@ -68,7 +68,7 @@ class VolumeReader:
         with ExitStack() as pause, ExitStack() as copy_scripts:
             copies = self._prepare_copies(instance, volumes, copy_scripts) if instance else []
 
-            pause.enter_context(self._stops.keep_stopped(instance, volumes))
+            pause.enter_context(self._stopper.keep_stopped(instance, volumes))
             if instance and copies and self._make_copies(instance, copies, copy_scripts):
                 pause.close()
                 streams = [self._download_copy(instance, copy) for copy in copies]
@@ -98,7 +98,7 @@ class VolumeReader:
         Raises InstanceNotBack if one does not become ready. The error's message includes `done`, which says what has
         been achieved.
         """
-        self._stops.await_return(done=done)
+        self._stopper.await_return(done=done)
 
     def _prepare_copies(
         self, instance: Resident, volumes: Sequence[StoredVolume], copy_scripts: ExitStack
@@ -114,7 +114,7 @@ class VolumeReader:
         copies = [copy_scripts.enter_context(LocalCopy.start_script(self._context, volume)) for volume in volumes]
         try:
             _require_room([copy.measure() for copy in copies], volumes[0].host)
-        except NoCopy as error:
+        except CopyError as error:
             self._abandon_copies(instance, error, copy_scripts)
             return []
         return copies
@@ -124,14 +124,14 @@ class VolumeReader:
         try:
             for copy in copies:
                 copy.make()
-        except NoCopy as error:
+        except CopyError as error:
             self._abandon_copies(instance, error, copy_scripts)
             return False
 
         self._context.events.say(f"Copied the data of {instance.app} on its host; starting it again")
         return True
 
-    def _abandon_copies(self, instance: Resident, error: NoCopy, copy_scripts: ExitStack) -> None:
+    def _abandon_copies(self, instance: Resident, error: CopyError, copy_scripts: ExitStack) -> None:
         """Delete the local copies, and warn that the instance will be stopped for the whole transfer."""
         copy_scripts.close()
         self._context.events.warn(
@@ -143,7 +143,7 @@ class VolumeReader:
         """Yield the tar stream of a local copy. Raises CopyLost if the copy is deleted meanwhile."""
         try:
             yield from copy.read()
-        except NoCopy as loss:
+        except CopyError as loss:
             self._lost_copies.add(instance.id)
             raise CopyLost(
                 f"the local copy of {instance.app} was deleted while it was sent: {loss.what}",
@@ -152,11 +152,11 @@ class VolumeReader:
             ) from None
 
 
-def _require_room(demands: Sequence[Demand], host: str) -> None:
+def _require_room(demands: Sequence[SpaceDemand], host: str) -> None:
     """Raise CopyError unless all copies fit. Volumes on the same disk share its free space."""
     for demand in demands:
         needed = sum(other.needed for other in demands if other.device == demand.device)
         if needed > demand.room:
             # The needed size is rounded up, and the available size down.
             sizes = f"it needs {-(-needed // 2**20)} MB, and the disk has {demand.room // 2**20} MB to spare"
-            raise NoCopy(sizes, where=host)
+            raise CopyError(sizes, where=host)

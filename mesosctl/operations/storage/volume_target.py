@@ -20,16 +20,16 @@ from mesosctl.operations.context import ClusterReader
 from mesosctl.support.text import printable
 from mesosctl.tasks.mesos.flags import agent_flags
 
-SECONDS = 1800.0
+TIMEOUT_SECONDS = 1800.0
 """The time limit for measuring a volume, and for pulling an image."""
 # Prints the bytes that a volume uses. Files may vanish while the task runs, so the exit status of du means nothing.
-USED = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
+_USED_BYTES_SCRIPT = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
 # Prints the number of a volume's device, and on a second line the bytes that are free on it.
-FREE = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
+_FREE_BYTES_SCRIPT = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
 # Pulls an image, unless a cached one will do. `logins` is Docker's config with the registry credentials, as a path or
 # as JSON. Docker's client, unlike the agent, finds the credentials for Docker Hub under only one of the Hub's names, so
 # sed rewrites the other names.
-PULL = """\
+_PULL_SCRIPT = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
 folder=$(mktemp -d) || exit
@@ -58,8 +58,8 @@ def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]
     """
     needed: Counter[str] = Counter()
     for source, target in copies:
-        *_, used = _run_script(context, source.host, USED.format(path=shlex.quote(source.path)))
-        *_, device, free = _run_script(context, target.host, FREE.format(path=shlex.quote(target.path)))
+        *_, used = _run_script(context, source.host, _USED_BYTES_SCRIPT.format(path=shlex.quote(source.path)))
+        *_, device, free = _run_script(context, target.host, _FREE_BYTES_SCRIPT.format(path=shlex.quote(target.path)))
         needed[device] += int(used)
         if needed[device] > int(free):
             raise UnfitTarget(
@@ -76,7 +76,7 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
     app may have credentials of its own.
     """
     flags = agent_flags(context.cluster, host)
-    script = PULL.format(
+    script = _PULL_SCRIPT.format(
         socket=shlex.quote(flags.get("docker_socket", "/var/run/docker.sock")),
         may_be_cached="false" if image.is_always_pulled else "true",
         image=shlex.quote(image.name),
@@ -100,7 +100,7 @@ def _run_script(context: ClusterReader, host: str, script: str) -> list[str]:
     lines: list[str] = []
     with closing(context.connect(context.cluster)) as transport:
         connection = transport.connect(context.cluster.host(host))
-        result = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
+        result = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=TIMEOUT_SECONDS)
 
     if result.exit_status != 0:
         last_error_line = result.errors.strip().rpartition("\n")[2]

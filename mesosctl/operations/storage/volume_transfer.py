@@ -43,7 +43,7 @@ from mesosctl.operations.storage.volume_data import (
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
 from mesosctl.operations.storage.volume_reading import READING_INTERRUPTED, Pause, VolumeReader
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
-from mesosctl.operations.storage.volumes import measure_holdings, require_reports, volume_name
+from mesosctl.operations.storage.volumes import measure_holdings, require_all_agents_answered, volume_name
 from mesosctl.shared.marathon_model import parse_app, parse_pod
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes
@@ -153,7 +153,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
 
         The plan asks for confirmation only if an app is stopped or a file is overwritten.
         """
-        overwrites_file = self.target.replaces()
+        overwrites_file = self.target.check_overwrites()
         volume_users = VolumeUsers.ask(context, _fetch_holdings_with_fallback(context))
         volume = self._find_volume(volume_users)
 
@@ -203,7 +203,7 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
 
         if volume is None:
             # An agent that has not answered might have the volume, so that is reported first.
-            require_reports(volume_users.holdings)
+            require_all_agents_answered(volume_users.holdings)
             if spare := self.choice.select_from(volume_users.list_spare_volumes()):
                 what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
                 raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
@@ -257,7 +257,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         if volume is None:
             plan = self._plan_first_volume(volume_users, context)
         elif volume_users.is_orphaned(volume):
-            plan = self._plan_successor(volume, volume_users, context)
+            plan = self._plan_for_orphan(volume, volume_users, context)
         else:
             plan = self._plan_existing(volume, volume_users, context)
         self.source.verify()
@@ -274,7 +274,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         has an instance, or if `--limit` excludes some hosts.
         """
         app = absolute(self.choice.owner)
-        require_reports(volume_users.holdings)
+        require_all_agents_answered(volume_users.holdings)
         if volume_users.obstacle:
             raise volume_users.obstacle
 
@@ -285,7 +285,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         self.choice.require_one_defined(definition)
         return ImportPlan(question=f"Import into {app}?", app=app, volume=None, definition=definition)
 
-    def _plan_successor(self, orphan: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
+    def _plan_for_orphan(self, orphan: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app whose volume is an orphan.
 
         No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.

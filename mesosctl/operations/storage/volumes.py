@@ -21,10 +21,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import ClusterReader, ClusterWriter
-from mesosctl.shared.disk_space import TOO_FULL
+from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import host_list, plural
 
-LIST = "mesosctl volume list shows the trash"
+_LIST_TRASH_ADVICE = "mesosctl volume list shows the trash"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,7 +81,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         if self.next_volume or not candidates:
             return self._plan_claim(entry, app, holdings)
         volume = self._choose_volume(entry, candidates)
-        self._refuse_harm(entry, volume)
+        self._require_safe_to_overwrite(entry, volume)
         return VolumeRestoration(question=f"Restore {entry.entry}?", entry=entry, volume=volume, app=app)
 
     def apply(self, plan: VolumeRestoration, context: ClusterWriter) -> Outcome:
@@ -101,7 +101,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         if len(entries) > 1:
             choices = ", ".join(f"{entry.entry} ({entry.container_path} on {entry.host})" for entry in entries)
             raise RefusedError(
-                f"the trash has {len(entries)} volumes of {self.name}: {choices}", fix=f"specify one by its id; {LIST}"
+                f"the trash has {len(entries)} volumes of {self.name}: {choices}",
+                fix=f"specify one by its id; {_LIST_TRASH_ADVICE}",
             )
         return entries[0]
 
@@ -159,11 +160,11 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         return same_disk[0]
 
-    def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
+    def _require_safe_to_overwrite(self, entry: StoredVolume, volume: StoredVolume) -> None:
         """Raise RefusedError if the volume is in use, or if it has data and --replace was not given."""
         owner = volume.app or volume.id
         lacks_consent = not volume.empty and not self.replace
-        fate = f"will then go to the trash{volume.trash_caveat()}" if volume.trash_keeps() else TOO_FULL
+        fate = f"will then go to the trash{volume.trash_caveat()}" if volume.trash_keeps() else TOO_FULL_FOR_TRASH
         replace_advice = f"add --replace; its current data {fate}"
 
         if volume.used_by:
@@ -200,7 +201,7 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
         if self.names:
             entries = list(dict.fromkeys(entry for name in self.names for entry in find_trash_entries(name, holdings)))
         else:
-            require_reports(holdings)
+            require_all_agents_answered(holdings)
             entries = [entry for agent in holdings for entry in agent.trash]
         question = f"Delete {plural(len(entries), 'volume')} for good?"
         return PurgePlan(pending=bool(entries), question=question, entries=entries)
@@ -230,13 +231,15 @@ def find_trash_entries(name: str, holdings: Sequence[Holdings]) -> list[StoredVo
     if by_id := [entry for entry in trash if entry.entry == name]:
         return by_id
 
-    require_reports(holdings)
+    require_all_agents_answered(holdings)
     if by_owner := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
         return by_owner
 
     has_retention = any(agent.retention for agent in holdings)
     fix = (
-        LIST if has_retention else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
+        _LIST_TRASH_ADVICE
+        if has_retention
+        else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
     )
     raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
 
@@ -247,7 +250,7 @@ def measure_holdings(context: ClusterReader) -> list[Holdings]:
         return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)
 
 
-def require_reports(holdings: Sequence[Holdings]) -> None:
+def require_all_agents_answered(holdings: Sequence[Holdings]) -> None:
     """Raise MesosctlError if an agent has not answered, because the wanted volume might be on that agent."""
     if silent := [agent for agent in holdings if agent.error]:
         assert silent[0].error

@@ -20,7 +20,7 @@ from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
 
-SETTLE = 180
+RECOVERY_SECONDS = 180
 """How long the services of an upgraded host may take to work again. Leaders may change meanwhile."""
 
 
@@ -116,7 +116,7 @@ def _check_recovery(
             broken[host.name] = upgrade.find_broken_services(before[host.name], current)
         return not any(broken.values())
 
-    if report.failed or wait_until(have_recovered, timeout=SETTLE, interval=1):
+    if report.failed or wait_until(have_recovered, timeout=RECOVERY_SECONDS, interval=1):
         return
     for name, services in broken.items():
         if services:

@@ -10,13 +10,13 @@ import importlib.resources
 
 from mesosctl.tasks.earlier_releases.feature_modules import FEATURE_MODULES
 
-LIST = "shared/features.txt"
+FEATURE_LIST_PATH = "shared/features.txt"
 """The path of the list within the package `mesosctl`."""
 
 
 def list_names() -> list[str]:
     """Return the names of this release's features."""
-    lines = importlib.resources.files("mesosctl").joinpath(LIST).read_text().splitlines()
+    lines = importlib.resources.files("mesosctl").joinpath(FEATURE_LIST_PATH).read_text().splitlines()
     return [line.split()[0] for line in lines if line.strip() and not line.startswith("#")]
 
 
@@ -26,4 +26,4 @@ def script_variables() -> dict[str, str]:
     Each feature is given as `NAME:MODULE`. An old release that has no list has the feature if it has that module.
     """
     words = [f"{name}:{FEATURE_MODULES.get(name, '')}" for name in list_names()]
-    return {"feature_list": LIST, "features": " ".join(words)}
+    return {"feature_list": FEATURE_LIST_PATH, "features": " ".join(words)}

@@ -155,7 +155,7 @@ def _find_hosts_to_upgrade(dry_run: Report) -> set[str]:
 
     Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
     """
-    bookkeeping = (remove_outdated_releases().name, identity.RESOURCE)
+    bookkeeping = (remove_outdated_releases().name, identity.RESOURCE_NAME)
     hosts_to_upgrade: set[str] = set()
     for name, host in dry_run.hosts.items():
         for stage in host.stages:

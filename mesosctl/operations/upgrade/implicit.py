@@ -30,7 +30,11 @@ from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
 from mesosctl.tasks.zookeeper.package import choose_tarball as zookeeper_release
 
-RELEASES = {CURRENT: f"link {CURRENT}", MARATHON_RELEASE: f"link {MARATHON_RELEASE}", ZOOKEEPER: f"archive {ZOOKEEPER}"}
+RESOURCE_BY_RELEASE_PATH = {
+    CURRENT: f"link {CURRENT}",
+    MARATHON_RELEASE: f"link {MARATHON_RELEASE}",
+    ZOOKEEPER: f"archive {ZOOKEEPER}",
+}
 """The paths of the releases that services run from, each with the name of the resource that replaces the release."""
 SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
 """Flags of masters and agents that other hosts must agree with."""
@@ -64,7 +68,12 @@ def is_possible(context: ClusterReader) -> bool:
     upgrade.
     """
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
-    installed = {sha256 for host_facts in facts.values() for path, sha256 in host_facts.releases if path in RELEASES}
+    installed = {
+        sha256
+        for host_facts in facts.values()
+        for path, sha256 in host_facts.releases
+        if path in RESOURCE_BY_RELEASE_PATH
+    }
 
     # `context.source` is set if the software comes from an offline bundle. The checksum of its release is not known
     # until the run reads the bundle.
@@ -95,7 +104,9 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
     for host in context.limit.hosts:
         if host.name not in context.facts:
             continue
-        if any((host.name, RELEASES.get(path)) in pending for path, _ in context.facts[host.name].releases):
+        if any(
+            (host.name, RESOURCE_BY_RELEASE_PATH.get(path)) in pending for path, _ in context.facts[host.name].releases
+        ):
             hosts_to_upgrade.append(host)
     if not hosts_to_upgrade:
         return None

@@ -44,7 +44,7 @@ _FEATURES = {
 }
 
 
-class Casualties(NamedTuple):
+class AffectedApps(NamedTuple):
     """The apps, pods or jobs that a rollback affects in the same way, and the description of that effect."""
 
     ids: Sequence[str]
@@ -59,7 +59,7 @@ def could_lose(lacks: Collection[str]) -> bool:
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
-def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[Casualties]:
+def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[AffectedApps]:
     """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
 
     `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the
@@ -74,11 +74,13 @@ def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bo
 
     lacking = {name: feature for name, feature in _FEATURES.items() if feature.came_with in lacks}
     return [
-        Casualties(ids_by_feature[name], feature.loss) for name, feature in lacking.items() if ids_by_feature.get(name)
+        AffectedApps(ids_by_feature[name], feature.loss)
+        for name, feature in lacking.items()
+        if ids_by_feature.get(name)
     ]
 
 
-def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
+def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[AffectedApps]:
     """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish.
 
     `residents` are the instances with persistent volumes. One is "held" while a command keeps it stopped to work on its
@@ -89,12 +91,12 @@ def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str
         loss = (
             "cannot hold or move volumes: it will start a held instance, and release the second copy of a moving volume"
         )
-        yield Casualties(moving, f"{loss}; finish the interrupted command first")
+        yield AffectedApps(moving, f"{loss}; finish the interrupted command first")
 
     resizing = sorted({resident.app for resident in residents if resident.resizing})
     if resizing and "resizing" in lacks:
         loss = "cannot enlarge reservations and volumes, so an instance will not start as defined"
-        yield Casualties(resizing, f"{loss}; first finish or cancel the deployment, or else run mesosctl app restart")
+        yield AffectedApps(resizing, f"{loss}; first finish or cancel the deployment, or else run mesosctl app restart")
 
 
 def _detect_features(spec: Json) -> Iterator[str]:

@@ -127,10 +127,12 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
         return exports + render_script("operations/upgrade/package_versions.sh", variables)
 
     hosts = [host for host in run.alive if requested.get(host.name)]
-    return {name: read(answer) for name, answer in ask(run, "package versions", build_program, hosts=hosts).items()}
+    return {
+        name: parse_answer(answer) for name, answer in ask(run, "package versions", build_program, hosts=hosts).items()
+    }
 
 
-def read(answer: PrintedValues) -> HostPackages:
+def parse_answer(answer: PrintedValues) -> HostPackages:
     """Parse the output of `package_versions.sh`.
 
     Each `version` line has a package's installed version, the wanted one or `-`, and all offered ones.

@@ -51,21 +51,23 @@ from mesosctl.tasks.zookeeper import members, place
 from mesosctl.tasks.zookeeper import package as zookeeper_package
 
 KEEP = Stage("keep", "Files of the current version, kept for a rollback", ())
-BACK = Stage("restore", "Files of the previous version", ())
+RESTORE = Stage("restore", "Files of the previous version", ())
 PROGRAMS = Stage("programs", "Programs of the previous version", ())
 DISCARD = Stage("finish", "Copies of the previous version's files", ())
 LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
-FORMAT = f"{STATE_DIR}/format"
+FORMAT_FILE = f"{STATE_DIR}/format"
 """The file whose existence makes mesosctl 0.3 and earlier refuse a host."""
 
-SERVICES = tuple(tasks.get_stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
+SERVICE_STAGES = tuple(
+    tasks.get_stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress")
+)
 """The stages of the services that are upgraded, in the order in which they restart."""
 MONITORING = tasks.get_stage("monitoring")
 
-IMPLICIT = "bootstrap"
+MADE_BY_BOOTSTRAP = "bootstrap"
 """The content of the file that marks an upgrade as complete, if `bootstrap` has made the upgrade."""
 
-PATIENCE = 600
+READY_TIMEOUT_SECONDS = 600
 """How long a service may take to become ready.
 
 The limit is generous, because a service that is merely slow should not cause a rollback. A service that keeps exiting
@@ -81,7 +83,7 @@ def keep_step(versions: Versions) -> Step:
 
     It also records the installed version of each OS package that changes according to `versions`.
     """
-    stages = (SOFTWARE, tasks.get_stage("configure"), *SERVICES)
+    stages = (SOFTWARE, tasks.get_stage("configure"), *SERVICE_STAGES)
 
     def keep(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         resources = [item for stage in stages for item in tasks.resources_of(stage, cluster, host, facts)]
@@ -129,7 +131,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
         keep_step(versions),
         Step(SOFTWARE, software),
         Step(tasks.get_stage("configure"), configuration),
-        *(Step(stage, partial(service, stage)) for stage in SERVICES),
+        *(Step(stage, partial(service, stage)) for stage in SERVICE_STAGES),
     ]
 
 
@@ -154,9 +156,9 @@ def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
         ]
 
     return [
-        Step(BACK, back),
+        Step(RESTORE, back),
         Step(PROGRAMS, programs),
-        *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICES),
+        *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICE_STAGES),
         Step(MONITORING, partial(_list_prometheus_service, meant_to_run), Effect.START),
         *finalize_steps(),
     ]
@@ -179,14 +181,18 @@ def lock_out_step() -> Step:
 
     Those releases would otherwise downgrade the host silently.
     """
-    mark = Command(name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT} ]", apply=f"echo 2 >{FORMAT}")
+    mark = Command(
+        name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT_FILE} ]", apply=f"echo 2 >{FORMAT_FILE}"
+    )
     return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 
 
 def _list_with_long_timeout(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a stage's resources, with the timeout `READY_TIMEOUT_SECONDS` for each service."""
     declared = tasks.resources_of(stage, cluster, host, facts)
-    return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in declared]
+    return [
+        replace(item, ready_timeout=READY_TIMEOUT_SECONDS) if isinstance(item, Service) else item for item in declared
+    ]
 
 
 def _list_rollback_services(
@@ -269,7 +275,7 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
         uninstalled = [
             component.service
             for component in components.list_components(host)
-            if component.stage in _STAGES and component.service not in host_facts.enabled
+            if component.stage in _SERVICE_STAGE_NAMES and component.service not in host_facts.enabled
         ]
         if uninstalled:
             reasons.append(f"{name}: {', '.join(uninstalled)} not installed yet")
@@ -291,7 +297,7 @@ def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         )
 
 
-_STAGES = frozenset(stage.name for stage in SERVICES)
+_SERVICE_STAGE_NAMES = frozenset(stage.name for stage in SERVICE_STAGES)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -355,7 +361,7 @@ def gather_former_version(run: Run) -> Former:
         packages=query_hosts(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
         obstacles=[f"{name}: {reason}" for name, answer in answers.items() for reason in _list_obstacles(answer)],
         complete=[name for name, answer in answers.items() if answer.all("complete")],
-        implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
+        implicit=[name for name, answer in answers.items() if answer.first("complete") == MADE_BY_BOOTSTRAP],
         lacks=lacks,
         changed_principals={principal for answer in answers.values() for principal in answer.all("principal")},
         without_trash=[name for name, answer in answers.items() if _loses_trash(run.cluster, name, answer)],
@@ -382,7 +388,7 @@ def _list_obstacles(answer: PrintedValues) -> Iterator[str]:
 def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
     """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
     # `$S` is mesosctl's state directory on the host. A host is marked only if it has kept files, and has no mark yet.
-    mark = f'echo {IMPLICIT if implicit else "upgrade"} >"$S/former/complete"'
+    mark = f'echo {MADE_BY_BOOTSTRAP if implicit else "upgrade"} >"$S/former/complete"'
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 
 

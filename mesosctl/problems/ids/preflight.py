@@ -11,7 +11,7 @@ Other words in the texts:
 - the bundled runtime: mesosctl's own implementation of Mesos, in Python. A "bundle" is something else: a file with all
   software for hosts without internet.
 - the guide's start scripts: Mesos' scripts such as `mesos-start-cluster.sh`, which log in to the other hosts with an
-  SSH key that the hosts share ("the nodes' key").
+  SSH key that the masters hold ("the nodes' key").
 - secured: a cluster with TLS and passwords. Its "authority" is its certificate authority.
 - edition: a numbered set of defaults for the inventory's keys.
 - safety check: a check that stops an operation which would lose data.

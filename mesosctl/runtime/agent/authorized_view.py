@@ -64,7 +64,7 @@ def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
     return (command.user if command else None) or framework.info.user
 
 
-def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:
+def check_access_to_task(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:
     """Raise Refusal (403) unless a user who is not an administrator may run a command inside a task's container.
 
     The command runs in the nested container `container_id`, as the Unix user `user`. Only an account of the kind

@@ -42,7 +42,7 @@ trash that is being restored, and waits for its app.
 """
 
 _POLL_SECONDS = 1.0
-_FULL_SECONDS = 5.0
+_FULL_DISK_INTERVAL_SECONDS = 5.0
 """The interval of the rounds while a disk is full."""
 _GROWTH_FOR_EARLY_ROUND = 0.01
 """If a disk under pressure has filled by this fraction of its size since the last round, the next begins at once."""
@@ -191,7 +191,7 @@ class Collector:
             or space.free_part < after_last_round.free_part - _GROWTH_FOR_EARLY_ROUND
         ):
             return True
-        return waited >= (min(interval, _FULL_SECONDS) if pressure is Pressure.FULL else interval)
+        return waited >= (min(interval, _FULL_DISK_INTERVAL_SECONDS) if pressure is Pressure.FULL else interval)
 
     # A round
 

@@ -109,9 +109,9 @@ class Containers:
         self._tokens = tokens
         self._volumes = volumes
         # Copied once, because reading os.environ takes longer than building the rest of an executor's environment.
-        self._inherited = dict(os.environ)
+        self._agent_environment = dict(os.environ)
         self._shared_variables = make_host_variables(
-            self._inherited, parse_configured_variables(flags.executor_environment_variables)
+            self._agent_environment, parse_configured_variables(flags.executor_environment_variables)
         )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._flags = flags
@@ -139,7 +139,7 @@ class Containers:
         engine_watch = self._docker.watch if self._docker else None
         self.withholding = Withholding(self.agent, self.master, volumes, address.ip, engine_watch)
 
-        self._fetch_shares = Shares(FETCHES)
+        self._fetch_slots = Shares(FETCHES)
         # A nested container inherits the "surroundings" of its executor: the directory, the user and the environment.
         surroundings = partial(surroundings_of, self.agent, address.ip)
         self.nested = NestedContainers(
@@ -256,14 +256,14 @@ class Containers:
         assert executor.pid is not None
         self._adopted.adopt(executor.container_id, executor.pid, executor.started)
 
-    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        self._volumes.release(before, now)
+    def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._volumes.record_destroyed(before, now)
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
         return self._volumes.prepare(before, now)
 
-    def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        self._volumes.keep(before, now)
+    def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._volumes.finish_changes(before, now)
         self.withholding.on_volumes_changed()
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:
@@ -387,7 +387,7 @@ class Containers:
         grace = self._flags.executor_shutdown_grace_period
         timeouts = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
         environment = make_executor_environment(
-            self._inherited, agent_address, framework, executor, *timeouts, self._shared_variables
+            self._agent_environment, agent_address, framework, executor, *timeouts, self._shared_variables
         )
         copy_cas_into_sandbox(environment, executor, self._flags.sandbox_directory)
 
@@ -407,7 +407,7 @@ class Containers:
             # The id of a nested container begins with that of its executor's container.
             executor_container_id = to.container_id.partition(".")[0]
             _, executor = self.agent.registry.find_container(executor_container_id) or (None, None)
-            async with self._fetch_shares.take_slot(owner_of(executor) if executor else ""):
+            async with self._fetch_slots.take_slot(owner_of(executor) if executor else ""):
                 await self.fetcher.fetch(uris, to)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:

@@ -126,12 +126,12 @@ class Agent:
         """Dynamic reservations and persistent volumes, as the master knows them."""
         self.set_aside: list[UnusableVolume] = []
         """The persistent volumes that cannot be used now. They stay listed until they work again or are destroyed."""
-        self._stored: tuple[Resource, ...] = ()
+        self._stored_resources: tuple[Resource, ...] = ()
         """What is stored on disk: `checkpointed` without the volumes that could never be created."""
 
         self.starts = 0
         """How often an agent has been started on this work directory before."""
-        self._registrations = 0
+        self._registration_attempts = 0
         self.missing: set[str] = set()
         """The ids of the recovered containers whose executors have not subscribed again yet.
 
@@ -152,7 +152,7 @@ class Agent:
 
         Frameworks that are being shut down are left out. Each call counts as a new attempt to register.
         """
-        self._registrations += 1
+        self._registration_attempts += 1
         running = [
             (framework, executor) for framework, executor in self.registry.executors() if not framework.terminating
         ]
@@ -178,7 +178,7 @@ class Agent:
             checkpointed=self.checkpointed,
             capabilities=CAPABILITIES,
             ip=self._settings.ip,
-            order=(self.starts, self._registrations),  # tells the master which of two registrations is newer
+            order=(self.starts, self._registration_attempts),  # tells the master which of two registrations is newer
             frameworks=tuple(
                 framework.info for framework in self.registry.frameworks.values() if not framework.terminating
             ),
@@ -240,8 +240,8 @@ class Agent:
 
         Volumes are created or moved to the trash accordingly. A new volume is checkpointed only if it could be created.
         """
-        before = self._stored
-        self._effects.release_volumes(before, resources)  # only notes on disk which volumes were destroyed
+        before = self._stored_resources
+        self._effects.record_destroyed_volumes(before, resources)  # only notes on disk which volumes were destroyed
         unusable = self._effects.prepare_volumes(before, resources)
 
         unusable_keys = {volume_key(item.volume) for item in unusable}
@@ -250,15 +250,15 @@ class Agent:
         self._checkpoint.write_resources(stored)
 
         self.checkpointed = resources
-        self._stored = stored
+        self._stored_resources = stored
         self.set_aside = unusable
-        self._effects.keep_volumes(before, stored)  # moves the destroyed volumes to the trash
+        self._effects.finish_volume_changes(before, stored)  # moves the destroyed volumes to the trash
 
         # `strip_claims` gives the plain resources from which the reservations and volumes were made.
         claimed = Resources.from_messages(self.info.resources)
         if not claimed.contains(strip_claims(Resources.from_messages(resources))):
             # The master made a reservation just before this agent was restarted with fewer resources.
-            self._claim_held()
+            self._update_claimed_resources()
 
     def release_claims(self) -> bool:
         """Stop claiming resources that the agent lacks, as far as no task or reservation holds them any more.
@@ -268,10 +268,10 @@ class Agent:
         claimed = Resources.from_messages(self.info.resources)
         if claimed == self.real_resources:
             return False
-        self._claim_held()
+        self._update_claimed_resources()
         return Resources.from_messages(self.info.resources) != claimed
 
-    def _claim_held(self) -> None:
+    def _update_claimed_resources(self) -> None:
         """Set the resources in `info` to the real ones, enlarged to cover what tasks and reservations hold."""
         held = capacity.sum_held_resources(self.checkpointed, (executor for _, executor in self.registry.executors()))
         claimed = enlarge_to_cover(self.real_resources, held)
@@ -535,12 +535,12 @@ class Agent:
 
         Executors that are still running are listed in `missing` until they have subscribed again or timed out.
         """
-        self.checkpointed = self._stored = recovered.resources
+        self.checkpointed = self._stored_resources = recovered.resources
         self.set_aside = self._effects.prepare_volumes(recovered.resources, recovered.resources)
         self.starts = recovered.starts
         if recovered.info is not None:
             self._recover_executors(recovered)
-        self._claim_held()
+        self._update_claimed_resources()
 
     def _recover_executors(self, recovered: RecoveredState) -> None:
         """Take over the agent id, the executors and the tasks of the previous agent process.
@@ -559,7 +559,7 @@ class Agent:
 
         for framework, executor in executors:
             self.missing.add(executor.container_id)
-            self._await_subscription(executor)
+            self._start_reregistration_timer(executor)
             if recovered.rebooted:
                 for task in list(executor.tasks()):
                     self.registry.end_task(framework, executor, task, framework.gone_state, _REBOOTED)
@@ -643,9 +643,9 @@ class Agent:
         if self._settings.is_certificate_out_of_date():
             self._wait_for_certificate(executor)
         else:
-            self._await_subscription(executor)
+            self._start_reregistration_timer(executor)
 
-    def _await_subscription(self, executor: ExecutorRecord) -> None:
+    def _start_reregistration_timer(self, executor: ExecutorRecord) -> None:
         seconds = self._settings.reregistration_timeout
         executor.timer = self._clock.after(seconds, partial(self._reregistration_timed_out, executor))
 

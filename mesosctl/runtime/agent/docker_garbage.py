@@ -32,7 +32,7 @@ _DEFAULT_ROOT = Path("/var/lib/docker")
 _CONTAINERD_ROOT, _CONTAINERD_CONFIGURATION = Path("/var/lib/containerd"), Path("/etc/containerd/config.toml")
 _ANONYMOUS_VOLUME_NAME = re.compile("[0-9a-f]{64}")
 """Matches the name that Docker generates for an anonymous volume."""
-_SMALLEST_FILE = 4096
+_SMALLEST_FILE_BYTES = 4096
 """The least space that a file takes up. It is used to estimate the inodes of an image."""
 _INFO_SECONDS, _ANSWER_SECONDS, _REMOVAL_SECONDS = 5.0, 20.0, 120.0
 """Timeouts for calls to the engine. It often hangs on a full disk, and must not hold up the collector."""
@@ -56,7 +56,7 @@ class DockerGarbage:
         monotonic: Callable[[], float],
     ) -> None:
         """`live` returns the image of each container that the agent still has, by the container's id."""
-        self._live = live
+        self._get_live_containers = live
         self._engine = engine
         self._images = images
         self._work_dir = work_dir
@@ -65,16 +65,16 @@ class DockerGarbage:
         """The engine's directory for volumes and logs."""
         self.image_store = _DEFAULT_ROOT
         """The engine's directory for images, and for the writable layers of containers."""
-        self._known_until = -math.inf
+        self._directories_cached_until = -math.inf
 
     async def list_places(self) -> tuple[Path, ...]:
         """Return the engine's data directories. They are cached, and are Docker's defaults until the engine answers."""
-        if self._monotonic() >= self._known_until:
-            self._known_until = self._monotonic() + _RETRY_SECONDS
+        if self._monotonic() >= self._directories_cached_until:
+            self._directories_cached_until = self._monotonic() + _RETRY_SECONDS
             with suppress(OSError):
                 async with _engine_timeout(_INFO_SECONDS):
                     self._root, self.image_store = _find_engine_directories(await self._engine.info())
-                self._known_until = self._monotonic() + _ASK_AGAIN_SECONDS
+                self._directories_cached_until = self._monotonic() + _ASK_AGAIN_SECONDS
         return self._root, self.image_store
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
@@ -104,7 +104,7 @@ class DockerGarbage:
 
     async def _remove_image(self, id: str) -> None:
         async with _engine_timeout(_REMOVAL_SECONDS):
-            await self._images.remove_early(id, lambda: set(self._live().values()))
+            await self._images.remove_early(id, lambda: set(self._get_live_containers().values()))
 
     async def _list_finished_containers(self, kind: Kind) -> list[Garbage]:
         """Return this agent's exited containers of the given kind, oldest first.
@@ -112,7 +112,7 @@ class DockerGarbage:
         A container is of the kind CONTAINER_WITH_DATA if one of its anonymous volumes is not empty.
         """
         containers = await self._engine.list_containers_with_label(f"{LABEL_AGENT}={self._work_dir}")
-        live = self._live()
+        live = self._get_live_containers()
 
         finished = []
         for container in sorted(containers, key=lambda container: container.created):
@@ -185,7 +185,7 @@ def _estimate_freed_space(volumes: list[Path], image_bytes: int) -> Amount:
 
     This is an upper bound, because other containers may use the image too.
     """
-    sizes = [Amount(image_bytes, image_bytes // _SMALLEST_FILE)]
+    sizes = [Amount(image_bytes, image_bytes // _SMALLEST_FILE_BYTES)]
     for volume in volumes:
         with suppress(OSError):
             sizes.append(measure_tree(volume))

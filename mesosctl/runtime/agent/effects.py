@@ -46,7 +46,7 @@ class AgentEffects(Protocol):
         `Agent.container_exited` is called once the container has exited, which may be at once.
         """
 
-    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+    def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         """Record on disk which persistent volumes were destroyed, before the checkpoint forgets them.
 
         Raises OSError.
@@ -55,7 +55,7 @@ class AgentEffects(Protocol):
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
         """Create the persistent volumes that are missing. Returns those that cannot be created."""
 
-    def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+    def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         """Move the destroyed volumes to the trash, and fill each new volume with any data that is being restored to
         it.
         """

@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 _WATCH_SECONDS = 2.0
 _ANSWER_SECONDS = 20.0
 """The timeout of a ping. It is generous, because an engine on an overloaded host is slow, but not down."""
-_SOCKETS = Path("/proc/net/unix")
+_UNIX_SOCKET_TABLE = Path("/proc/net/unix")
 _LISTENING = "00010000"
 """The flags of a listening socket in /proc/net/unix."""
 
@@ -72,7 +72,7 @@ def _has_listener(socket: str) -> bool:
     """Check whether a Unix socket is listening at this path. Sockets of other network namespaces are not found."""
     # The columns are Num, RefCount, Protocol, Flags (index 3), Type, St, Inode and, if there is one, Path (index 7).
     try:
-        rows = [line.split(maxsplit=7) for line in _SOCKETS.read_text(errors="replace").splitlines()]
+        rows = [line.split(maxsplit=7) for line in _UNIX_SOCKET_TABLE.read_text(errors="replace").splitlines()]
     except OSError:
         return False
 

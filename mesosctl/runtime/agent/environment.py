@@ -19,7 +19,7 @@ from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.tokens import Tokens, get_agent_process_name
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.container_info import runs_in_docker
-from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
+from mesosctl.runtime.executor.agent_link import HOSTNAME_VARIABLE, TLS_FILE_VARIABLE, TOKEN_VARIABLE
 from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.process.user import user_variables
@@ -122,7 +122,7 @@ def make_executor_environment(
             "MESOS_SUBSCRIPTION_BACKOFF_MAX": format_duration(subscription_backoff_max),
         }
     if agent.tokens:
-        from_agent[TOKEN] = agent.tokens.issue_token(
+        from_agent[TOKEN_VARIABLE] = agent.tokens.issue_token(
             from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id
         )
 
@@ -131,8 +131,8 @@ def make_executor_environment(
     # (see `own_executors.py`).
     may_use_tls = executor.is_built_in or runs_in_docker(executor.info.container)
     if may_use_tls and (tls_variables := executor_variables(inherited)):
-        # `TLS_NOW` names the file from which the executor can read the current TLS variables later.
-        from_agent |= {**tls_variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
+        # `TLS_FILE_VARIABLE` names the file from which the executor can read the current TLS variables later.
+        from_agent |= {**tls_variables, HOSTNAME_VARIABLE: agent.hostname, TLS_FILE_VARIABLE: agent.tls_file}
 
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
     if not executor.is_command:  # the command executor passes the command's variables to its task only

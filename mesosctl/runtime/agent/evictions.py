@@ -22,7 +22,7 @@ from mesosctl.runtime.protocol.resources import Resource
 log = logging.getLogger(__name__)
 
 EVICTED = f"{META}/volumes.evicted"
-_MOST_KEPT = 100
+_MAX_RECORDED_EVICTIONS = 100
 
 
 class Eviction(msgspec.Struct, frozen=True):
@@ -55,7 +55,7 @@ class Evictions:
 
     def record_eviction(self, entry: Entry) -> None:
         eviction = Eviction(entry.id, entry.record.volume, deleted=self._now(), expires=entry.record.expires)
-        self._evictions = [*self.list_current(), eviction][-_MOST_KEPT:]
+        self._evictions = [*self.list_current(), eviction][-_MAX_RECORDED_EVICTIONS:]
         try:
             write_durably(self._file, msgspec.json.encode(self._evictions))
         except OSError as error:

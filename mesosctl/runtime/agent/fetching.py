@@ -39,7 +39,7 @@ from mesosctl.runtime.url_credentials import without_url_credentials
 
 log = logging.getLogger(__name__)
 
-_TAIL_BYTES = 2000
+_STDERR_TAIL_BYTES = 2000
 _EARLIER_CACHE = "/tmp/mesos/fetch"
 """The default cache directory up to release 0.5."""
 Key = tuple[str, str]
@@ -91,7 +91,7 @@ class Fetcher:
         self._directory = _choose_cache_directory(flags)
         self._entries: OrderedDict[Key, _Entry] = OrderedDict()
         """The cached files, least recently used first."""
-        self._serial = 0
+        self._last_file_number = 0
         self._failed = self._succeeded = 0
 
     def start(self) -> None:
@@ -178,7 +178,9 @@ class Fetcher:
         self._entries[key] = entry
         try:
             item = Item(uri, output_file=entry.path.name)
-            await self._run_fetcher(to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._serial}")
+            await self._run_fetcher(
+                to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._last_file_number}"
+            )
             status = entry.path.stat()
             entry.size, entry.modified_ns = status.st_size, status.st_mtime_ns
             entry.ready.set_result(True)
@@ -205,8 +207,10 @@ class Fetcher:
             if user is not None:
                 shutil.chown(folder, user, pwd.getpwnam(user).pw_gid)
 
-        self._serial += 1
-        return _Entry(folder / f"c{self._serial:05}-{basename(uri)}", asyncio.get_running_loop().create_future())
+        self._last_file_number += 1
+        return _Entry(
+            folder / f"c{self._last_file_number:05}-{basename(uri)}", asyncio.get_running_loop().create_future()
+        )
 
     def _make_room(self) -> None:
         """Delete the least recently used idle files until the cache is within its size limit."""
@@ -290,6 +294,6 @@ def _read_last_error_line(sandbox: str) -> str:
     except OSError:
         return "the fetcher failed"
     with os.fdopen(descriptor, "rb") as file:
-        file.seek(max(0, os.fstat(descriptor).st_size - _TAIL_BYTES))
-        lines = file.read(_TAIL_BYTES).decode(errors="replace").splitlines()
+        file.seek(max(0, os.fstat(descriptor).st_size - _STDERR_TAIL_BYTES))
+        lines = file.read(_STDERR_TAIL_BYTES).decode(errors="replace").splitlines()
     return lines[-1] if lines else "the fetcher failed"

@@ -48,8 +48,8 @@ class ForkServer:
         modules that the server imports for its executors.
         """
         self._preloaded = preloaded
-        self._spawned = spawned
-        self._exited = exited
+        self._on_spawned = spawned
+        self._on_exited = exited
         self._socket: socket.socket | None = None
         self._pids: dict[str, int | None] = {}
         """The pid of each container's first process, or None if it was requested but has not started yet."""
@@ -181,7 +181,7 @@ class ForkServer:
                     self._kill_after_spawn.discard(container_id)
                     kill_tree(pid)
                 if container_id not in self._runs:
-                    self._spawned(container_id, pid)
+                    self._on_spawned(container_id, pid)
             case Exited(container_id, status):
                 self._handle_exit(container_id, status)
 
@@ -193,4 +193,4 @@ class ForkServer:
             if not run.done():
                 run.set_result(status)
         else:
-            self._exited(container_id, status)
+            self._on_exited(container_id, status)

@@ -14,9 +14,9 @@ from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.runtime.resources import Resources
 
 _MB = 2**20
-_KEPT_MEMORY_MB = 1024
-_KEPT_DISK_MB = 5 * 1024
-_PORTS = "[31000-32000]"
+_SYSTEM_MEMORY_MB = 1024
+_SYSTEM_DISK_MB = 5 * 1024
+_DEFAULT_PORTS = "[31000-32000]"
 
 
 def detect_resources(flag: str | None, work_dir: str) -> Resources:
@@ -28,15 +28,15 @@ def detect_resources(flag: str | None, work_dir: str) -> Resources:
     detected = {
         "cpus": str(os.cpu_count() or 1),
         "mem": str(_detect_memory_mb()),
-        "disk": str(_subtract_system_share(shutil.disk_usage(work_dir).total // _MB, _KEPT_DISK_MB)),
-        "ports": _PORTS,
+        "disk": str(_subtract_system_share(shutil.disk_usage(work_dir).total // _MB, _SYSTEM_DISK_MB)),
+        "ports": _DEFAULT_PORTS,
     }
     missing = [f"{name}:{amount}" for name, amount in detected.items() if name not in named.names()]
     return named + Resources.parse(";".join(missing))
 
 
 def _detect_memory_mb() -> int:
-    return _subtract_system_share(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)
+    return _subtract_system_share(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _SYSTEM_MEMORY_MB)
 
 
 def _subtract_system_share(total: int, system_share: int) -> int:

@@ -32,13 +32,13 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 
 log = logging.getLogger(__name__)
 
-RECORD = f"{META}/images.pulled"
+RECORD_FILE = f"{META}/images.pulled"
 _SHORTEST_INTERVAL, _LONGEST_INTERVAL = 1.0, 3600.0
 """The bounds, in seconds, for the interval between two prunings, which is otherwise half of the retention."""
 _ANSWER_SECONDS = 30.0
 _URGENT_ANSWER_SECONDS = 5.0
 """How long to wait for the answer of a framework while a disk is filling up."""
-_KEPT_PER_NAME = 2
+_IMAGES_KEPT_PER_NAME = 2
 """How many images to keep for a name that a framework needs: the current one and the previous one.
 
 A name such as `web:latest` can refer to a new image after each forced pull.
@@ -73,7 +73,7 @@ class ImagePruner:
 
     def __init__(self, engine: Engine, work_dir: str, retention: float | None, now: Callable[[], float]) -> None:
         self._engine = engine
-        self._path = Path(work_dir, RECORD)
+        self._path = Path(work_dir, RECORD_FILE)
         self._retention = retention or 0.0
         self._now = now
 
@@ -83,7 +83,7 @@ class ImagePruner:
         self._saved = msgspec.json.encode(self._record)
 
         self._removing = asyncio.Lock()
-        self._launches = 0
+        self._launches_in_progress = 0
         """The number of launches that are looking up or pulling their image now."""
         self._questions: dict[tuple[str, str], asyncio.Future[frozenset[str]]] = {}
         """The futures for answers that are still awaited, by framework id and question id."""
@@ -105,7 +105,7 @@ class ImagePruner:
         The record also notes the name, and the framework to ask about the image. Raises EngineError.
         """
         async with self._removing:  # wait for a removal in progress
-            self._launches += 1
+            self._launches_in_progress += 1
         try:
             yield
 
@@ -121,7 +121,7 @@ class ImagePruner:
                     pulled.frameworks |= frameworks_to_ask
                     self._save()
         finally:
-            self._launches -= 1
+            self._launches_in_progress -= 1
 
     @asynccontextmanager
     async def record_pull(self, name: str) -> AsyncIterator[None]:
@@ -185,7 +185,7 @@ class ImagePruner:
         for id in unneeded:
             async with self._removing:
                 # A launch may have used the image while the frameworks were being asked.
-                if not self._launches and id in records and self._has_expired(records[id]):
+                if not self._launches_in_progress and id in records and self._has_expired(records[id]):
                     await self._remove(id)
         self._save()
 
@@ -261,7 +261,7 @@ class ImagePruner:
     def _find_latest_images(self, name: str) -> list[str]:
         """Return the ids of the `_IMAGES_KEPT_PER_NAME` latest pulled images that tasks have used under this name."""
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
-        return [id for _, id in named[-_KEPT_PER_NAME:]]
+        return [id for _, id in named[-_IMAGES_KEPT_PER_NAME:]]
 
     async def _ask_framework(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
         """Return those of the image names that a framework still needs, or None if it does not answer in time."""

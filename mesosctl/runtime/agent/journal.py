@@ -74,16 +74,16 @@ class Journal:
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
         """Disk space that is held back. `spend` runs a write, and releases some of that space if the disk is full."""
-        self._failed = failed
+        self._on_failure = failed
 
         self._folder: Path | None = None
         """The agent's folder, which holds the journal. It is known once `register` has been called."""
-        self._file = -1
-        self._size = 0
+        self._journal_descriptor = -1
+        self._journal_bytes = 0
 
         self._changes: list[FileChange] = []
         """Changes that wait for the next commit."""
-        self._waiting: list[Callable[[], None]] = []
+        self._waiting_effects: list[Callable[[], None]] = []
         """Effects that wait until the changes so far are durable."""
         self._busy = False
         """Whether a commit is scheduled or in progress, or its effects are being carried out."""
@@ -150,7 +150,7 @@ class Journal:
     def run_when_durable(self, effect: Callable[[], None]) -> None:
         """Call `effect` once all changes so far are durable, which may be at once."""
         if self._busy or self._is_closed:
-            self._waiting.append(effect)
+            self._waiting_effects.append(effect)
         else:
             effect()
 
@@ -179,7 +179,7 @@ class Journal:
         if self._is_closed:
             return
         changes, self._changes = self._changes, []
-        effects, self._waiting = self._waiting, []
+        effects, self._waiting_effects = self._waiting_effects, []
         self._run_in_thread(self._commit_thread, self._commit, changes).add_done_callback(
             partial(self._on_committed, changes, effects)
         )
@@ -207,7 +207,7 @@ class Journal:
             if self._changes:
                 self._start_commit()
                 return
-            effects, self._waiting = self._waiting, []
+            effects, self._waiting_effects = self._waiting_effects, []
             if not effects:
                 self._busy = False
                 return
@@ -218,7 +218,11 @@ class Journal:
         self._write_timer = None
         changes, self._committed = self._committed, []
         self._run_in_thread(self._writer_thread, self._apply, self._folder, changes)
-        if self._size > _ROTATE_BYTES and not self._is_rotating and not self._folder.joinpath(_OLD_JOURNAL).exists():
+        if (
+            self._journal_bytes > _ROTATE_BYTES
+            and not self._is_rotating
+            and not self._folder.joinpath(_OLD_JOURNAL).exists()
+        ):
             self._is_rotating = True
             self._run_in_thread(self._commit_thread, self._rotate).add_done_callback(self._on_rotated)
 
@@ -240,7 +244,7 @@ class Journal:
 
     def _report_failure(self, future: asyncio.Future[None]) -> None:
         if not future.cancelled() and isinstance(error := future.exception(), Exception):
-            self._failed(error)
+            self._on_failure(error)
 
     # These run in threads.
 
@@ -249,16 +253,16 @@ class Journal:
         if changes:
             line = self._encode(changes) + b"\n"
             self._reserve.spend(partial(self._append, line))
-            self._size += len(line)
+            self._journal_bytes += len(line)
 
     def _append(self, line: bytes) -> None:
         """Append the whole line or nothing. Raises OSError."""
-        before = os.fstat(self._file).st_size
+        before = os.fstat(self._journal_descriptor).st_size
         try:
-            write_fully(self._file, line)
-            os.fdatasync(self._file)
+            write_fully(self._journal_descriptor, line)
+            os.fdatasync(self._journal_descriptor)
         except OSError:
-            os.ftruncate(self._file, before)
+            os.ftruncate(self._journal_descriptor, before)
             raise
 
     def _apply(self, folder: Path, changes: list[FileChange]) -> None:
@@ -267,13 +271,15 @@ class Journal:
     def _rotate(self) -> None:
         assert self._folder is not None
         os.replace(self._folder / JOURNAL, self._folder / _OLD_JOURNAL)
-        os.close(self._file)
+        os.close(self._journal_descriptor)
         self._open()
 
     def _open(self) -> None:
         assert self._folder is not None
-        self._file = os.open(self._folder / JOURNAL, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600)
-        self._size = 0
+        self._journal_descriptor = os.open(
+            self._folder / JOURNAL, os.O_CREAT | os.O_WRONLY | os.O_APPEND | os.O_CLOEXEC, 0o600
+        )
+        self._journal_bytes = 0
         sync_folder(self._folder)
 
 
@@ -308,14 +314,14 @@ class WriteAheadEffects:
     def adopt(self, executor: ExecutorRecord) -> None:
         self._effects.adopt(executor)
 
-    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        self._effects.release_volumes(before, now)
+    def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._effects.record_destroyed_volumes(before, now)
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
         return self._effects.prepare_volumes(before, now)
 
-    def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        self._effects.keep_volumes(before, now)
+    def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._effects.finish_volume_changes(before, now)
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:
         self._journal.run_when_durable(lambda: self._effects.link_task_volumes(executor))

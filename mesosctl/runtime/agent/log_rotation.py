@@ -28,10 +28,10 @@ from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 log = logging.getLogger(__name__)
 
-LOGGER = "org_apache_mesos_LogrotateContainerLogger"
+LOGROTATE_MODULE = "org_apache_mesos_LogrotateContainerLogger"
 _DEFAULT_SIZE = "10MB"
 _INTERVAL_SECONDS = 1.0
-_LARGEST_COPY = 2
+_COPY_LIMIT_FACTOR = 2
 """At most this multiple of the size limit is copied from a file. A task can write far more between two checks."""
 _ROTATE = re.compile(r"^\s*rotate\s+(\d+)\s*$", re.MULTILINE)
 
@@ -70,8 +70,8 @@ def parse_logger_limits(container_logger: str | None, modules: str | None) -> di
     """
     if container_logger is None:
         return {}
-    if container_logger != LOGGER:
-        raise ValueError(f"Unknown container logger '{container_logger}': only '{LOGGER}' is supported")
+    if container_logger != LOGROTATE_MODULE:
+        raise ValueError(f"Unknown container logger '{container_logger}': only '{LOGROTATE_MODULE}' is supported")
 
     try:
         configuration = msgspec.json.decode(modules or "{}", type=_Modules)
@@ -81,7 +81,7 @@ def parse_logger_limits(container_logger: str | None, modules: str | None) -> di
     parameters: dict[str, str] = {}
     for library in configuration.libraries:
         for module in library.modules:
-            if module.name == LOGGER:
+            if module.name == LOGROTATE_MODULE:
                 parameters |= {parameter.key: parameter.value for parameter in module.parameters}
     return {name: _parse_limit(name, parameters) for name in ("stdout", "stderr")}
 
@@ -146,7 +146,7 @@ def rotate(path: Path, limit: Limit) -> None:
             with suppress(PermissionError):
                 os.fchown(copy, status.st_uid, status.st_gid)
             os.fchmod(copy, status.st_mode & 0o666)
-            _copy_end(file, copy, _LARGEST_COPY * limit.size)
+            _copy_end(file, copy, _COPY_LIMIT_FACTOR * limit.size)
 
 
 def _copy_end(file: int, copy: int, max_bytes: int) -> None:

@@ -33,7 +33,7 @@ from mesosctl.runtime.tls_choice import TlsChoice
 log = logging.getLogger(__name__)
 
 MAX_BACKOFF_SECONDS = 60.0
-REFUSED_BACKOFF = 4
+REFUSED_BACKOFF_FACTOR = 4
 """The longest wait after a refused TCP connection, as a multiple of `registration_backoff_factor`.
 
 It can be short, because a master that is not listening cannot be overloaded.
@@ -213,7 +213,7 @@ class MasterLink:
                     error.os_error, ConnectionRefusedError
                 )
                 if is_refused:
-                    max_wait = min(max_wait, REFUSED_BACKOFF * self._backoff_factor)
+                    max_wait = min(max_wait, REFUSED_BACKOFF_FACTOR * self._backoff_factor)
                 # Forget any redirect, and begin again with the master that was detected.
                 self._url = detected_url
                 self._hostname = master.hostname

@@ -15,7 +15,7 @@ import msgspec
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.atomic_files import write_durably
 
-RECORD = f"{META}/images.private"
+RECORD_FILE = f"{META}/images.private"
 
 
 class PrivateImages:
@@ -26,7 +26,7 @@ class PrivateImages:
     """
 
     def __init__(self, work_dir: str) -> None:
-        self._path = Path(work_dir, RECORD)
+        self._path = Path(work_dir, RECORD_FILE)
         self._groups: dict[str, set[str]] = {}
         """For each private image, the groups that the registry has allowed to pull it."""
         with suppress(OSError, msgspec.MsgspecError):

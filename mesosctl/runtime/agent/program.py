@@ -65,7 +65,7 @@ from mesosctl.runtime.tls import Tls, load_server_tls
 from mesosctl.runtime.tls_validity import is_out_of_date
 
 PROGRAM = "mesos-agent"
-PREFIX = "/slave(1)"
+ROUTE_PREFIX = "/slave(1)"
 """As in Apache Mesos, each HTTP route is also served below this path."""
 _RECOVERY_POLL_SECONDS = 0.02
 _SHUTDOWN_POLL_SECONDS = 0.1
@@ -161,11 +161,11 @@ async def run(flags: AgentFlags) -> None:
         return containers.metrics() | sandboxes.metrics() | recovery_metrics
 
     # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
-    gate = RecoveryGate(PREFIX)
+    gate = RecoveryGate(ROUTE_PREFIX)
     routes = make_routes(
         agent, api, nested, volumes, flags, address, clock, containers.usage, metrics, containers.docker_sessions
     )
-    app = create_application(PREFIX, routes)
+    app = create_application(ROUTE_PREFIX, routes)
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
     # An executor on this host can also be recognized by its TCP connection, without a token.
     own_executors = OwnExecutors(agent)
@@ -205,7 +205,7 @@ async def run(flags: AgentFlags) -> None:
     try:
         # Recover. The fetcher comes first: it deletes its old cache, the cheapest thing to lose on a full disk.
         containers.fetcher.start()
-        recovered_state = await _take_over(flags, info, reserve, collector)
+        recovered_state = await _read_checkpoint(flags, info, reserve, collector)
         volumes.recover(recovered_state.resources)
         # Releases before 0.3 left some data of volumes in sandboxes. Move it out before a sandbox is deleted.
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
@@ -242,7 +242,9 @@ def _is_certificate_out_of_date(tls: Tls | None, address: ServerAddress) -> bool
     return tls is not None and is_out_of_date(tls, tls.client.name(address.hostname) or address.ip)
 
 
-async def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector) -> RecoveredState:
+async def _read_checkpoint(
+    flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector
+) -> RecoveredState:
     """Read the checkpoint of the previous agent process, and record this start. Raises OSError.
 
     If the disk is too full for that, delete garbage first, then use up the reserved space, and as a last resort delete

@@ -23,7 +23,7 @@ from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 Json = dict[str, Any]
-_INTERVAL = 1.0
+_SAMPLE_INTERVAL_SECONDS = 1.0
 
 
 async def measure_usage(
@@ -48,7 +48,7 @@ async def measure_usage(
         return now, ticks, used | dict(await usage(list(executors.values())))
 
     began, (busy_before, all_before), before = await take_sample()
-    await asyncio.sleep(_INTERVAL)
+    await asyncio.sleep(_SAMPLE_INTERVAL_SECONDS)
     ended, (busy_after, all_after), after = await take_sample()
 
     def describe_container(executor: ExecutorRecord, container: str) -> Json:

@@ -20,8 +20,8 @@ from mesosctl.shared.disk_space import DiskSpace
 log = logging.getLogger(__name__)
 
 T = TypeVar("T")
-SIZE = 4 * 2**20
-INODES = 128
+RESERVED_BYTES = 4 * 2**20
+RESERVED_INODES = 128
 _STEPS = 16
 """The reserve is released in this many steps, because tasks may take whatever the agent does not use at once."""
 
@@ -42,16 +42,16 @@ class Reserve:
         """Refill the reserve, unless the disk is full. Returns whether the reserve is complete."""
         with suppress(OSError):
             # The empty files are created in order and deleted from the end, so if the last one exists, all do.
-            has_inodes = self._inodes.joinpath(str(INODES - 1)).exists()
-            if has_inodes and self._path.exists() and self._path.stat().st_size >= SIZE:
+            has_inodes = self._inodes.joinpath(str(RESERVED_INODES - 1)).exists()
+            if has_inodes and self._path.exists() and self._path.stat().st_size >= RESERVED_BYTES:
                 return True
             if DiskSpace.measure(self._path.parent).is_full:
                 return False
 
             with self._path.open("ab") as file:
-                os.posix_fallocate(file.fileno(), 0, SIZE)
+                os.posix_fallocate(file.fileno(), 0, RESERVED_BYTES)
             self._inodes.mkdir(exist_ok=True)
-            for number in range(INODES):
+            for number in range(RESERVED_INODES):
                 self._inodes.joinpath(str(number)).touch()
             return True
         return False
@@ -81,14 +81,14 @@ class Reserve:
     def _release_blocks(self) -> bool:
         with suppress(OSError):
             if size := self._path.stat().st_size:
-                os.truncate(self._path, max(size - SIZE // _STEPS, 0))
+                os.truncate(self._path, max(size - RESERVED_BYTES // _STEPS, 0))
                 return True
         return False
 
     def _release_inodes(self) -> bool:
         with suppress(OSError, ValueError):
             names = sorted(os.listdir(self._inodes), key=int, reverse=True)
-            for name in names[: INODES // _STEPS]:
+            for name in names[: RESERVED_INODES // _STEPS]:
                 self._inodes.joinpath(name).unlink(missing_ok=True)
             return bool(names)
         return False

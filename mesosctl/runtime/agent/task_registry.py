@@ -33,7 +33,7 @@ from mesosctl.runtime.task_labels import HOST_SHUTDOWN
 log = logging.getLogger(__name__)
 
 MAX_COMPLETED_FRAMEWORKS = 50
-HISTORY_TASKS = 100
+MAX_TASKS_PER_HISTORY_MESSAGE = 100
 """The largest number of tasks in one message from `TaskRegistry.make_history_messages`."""
 
 
@@ -129,7 +129,7 @@ class TaskRegistry:
             yield agent_protocol.History(over=shut_down)
 
         ended = self._list_completed_tasks()
-        while tasks := tuple(islice(ended, HISTORY_TASKS)):
+        while tasks := tuple(islice(ended, MAX_TASKS_PER_HISTORY_MESSAGE)):
             yield agent_protocol.History(tasks)
 
     def _list_completed_tasks(self) -> Iterator[agent_protocol.RunningTask]:

@@ -131,7 +131,7 @@ class Trash:
 
     def __init__(self, work_dir: str, now: Callable[[], float]) -> None:
         self._work_dir = work_dir
-        self._records = Path(work_dir, TRASH)
+        self._records_folder = Path(work_dir, TRASH)
         self._now = now
         self._reserve = Reserve(work_dir)
         self._erasing = threading.Lock()
@@ -154,36 +154,36 @@ class Trash:
         """Check whether an entry is so new that the loss of its volume may not have been noticed yet."""
         return self._now() - entry.record.trashed < YOUNG_TRASH_SECONDS
 
-    def announce(self, volume: Resource, retention: float) -> Entry:
+    def record_destruction(self, volume: Resource, retention: float) -> Entry:
         """Record that a volume is about to be destroyed. Its data stays in place until `move_to_trash` is called."""
         return self._add(volume, retention, EntryState.MOVING)
 
-    def receive(self, volume: Resource) -> Entry:
+    def begin_import(self, volume: Resource) -> Entry:
         """Create an entry whose `inbox` takes imported data for an existing volume. An earlier import is abandoned."""
         for earlier in self.list_entries(EntryState.RECEIVING):
             if earlier.origin == volume_path(self._work_dir, volume):
-                self.condemn(earlier)
+                self.mark_for_deletion(earlier)
 
         entry = self._add(volume, _RECEIVING_SECONDS, EntryState.RECEIVING)
         entry.inbox.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         entry.inbox.mkdir()
-        _copy_rights(entry.origin, entry.inbox)
+        _copy_owner_and_mode(entry.origin, entry.inbox)
         return entry
 
-    def complete(self, entry: Entry) -> None:
+    def complete_import(self, entry: Entry) -> None:
         """Mark an import as complete, so that its entry can be restored."""
         if entry.record.inside:
             _move_content(entry.inbox, _require_trash_folder(entry.path))
-            _copy_rights(entry.inbox, entry.origin)
+            _copy_owner_and_mode(entry.inbox, entry.origin)
             delete_tree(entry.inbox)
         self._change_state(entry, EntryState.KEPT)
 
-    def abandon_receiving(self, live: Iterable[Resource]) -> None:
+    def abandon_imports(self, live: Iterable[Resource]) -> None:
         """Abandon the imports for volumes that are not among the `live` ones any more."""
         ids = {persistence_id(volume) for volume in live}
         for entry in self.list_entries(EntryState.RECEIVING):
             if persistence_id(entry.record.volume) not in ids:
-                self.condemn(entry)
+                self.mark_for_deletion(entry)
 
     def _add(self, volume: Resource, retention: float, state: EntryState) -> Entry:
         now = self._now()
@@ -195,12 +195,12 @@ class Trash:
         self._entries[entry.id] = entry
         return entry
 
-    def withdraw(self, entry: Entry) -> None:
+    def discard_entry(self, entry: Entry) -> None:
         """Delete an entry, but leave the directory of its volume as it is."""
         self._change_state(entry, EntryState.PURGING)
         self.erase(entry)
 
-    def move_in(self, entry: Entry) -> None:
+    def move_to_trash(self, entry: Entry) -> None:
         """Move the data of a destroyed volume to the trash. If there is none, or the entry has already expired, delete
         it.
         """
@@ -277,7 +277,7 @@ class Trash:
         inside = [entry for entry in self.list_entries(EntryState.KEPT) if entry.record.inside]
         return [entry for entry in moving + inside if entry.record.expires > self._now()]
 
-    def hand_over(self, volume: Resource) -> None:
+    def restore_claimed_data(self, volume: Resource) -> None:
         """Move the data that is claimed for an existing volume into it, and delete expired entries in its directory."""
         if claimed := self.find_claimed_entry(volume):
             self._move_out(claimed, volume_path(self._work_dir, volume))
@@ -299,15 +299,15 @@ class Trash:
                 self._change_state(entry, EntryState.KEPT)
             else:
                 # The volume was not destroyed after all, or an earlier release has given its disk to a new volume.
-                self.withdraw(entry)
+                self.discard_entry(entry)
 
         for entry in self.list_entries(EntryState.KEPT):
             # Forget an entry whose data is gone. But if its parent folder is missing too, the disk may just not be
             # mounted.
             if not entry.record.inside and entry.path.parent.exists() and not entry.path.exists():
-                self.withdraw(entry)
+                self.discard_entry(entry)
 
-    def condemn(self, entry: Entry) -> None:
+    def mark_for_deletion(self, entry: Entry) -> None:
         """Mark an entry for deletion, after which it cannot be restored. `erase` then frees its space.
 
         Data that is still in the directory of a destroyed volume is deleted at once.
@@ -330,7 +330,7 @@ class Trash:
             self._entries.pop(entry.id, None)
 
     def purge(self, entry: Entry) -> None:
-        self.condemn(entry)
+        self.mark_for_deletion(entry)
         self.erase(entry)
 
     def list_expired(self) -> list[Entry]:
@@ -347,7 +347,7 @@ class Trash:
         else:
             volume.parent.mkdir(parents=True, exist_ok=True)
             _rename(entry.path, volume)
-        self.withdraw(entry)
+        self.discard_entry(entry)
 
     def _make_entry(self, id: str, record: TrashRecord, state: EntryState) -> Entry:
         origin, disk = volume_path(self._work_dir, record.volume), disk_root(self._work_dir, record.volume)
@@ -356,7 +356,7 @@ class Trash:
         return Entry(id, record, state, origin=origin, path=disk / TRASH / id, disk=disk)
 
     def _record_path(self, entry: Entry) -> Path:
-        return self._records / f"{entry.id}.{entry.state}"
+        return self._records_folder / f"{entry.id}.{entry.state}"
 
     def _set_claim(self, entry: Entry, prefix: str) -> None:
         entry.record = msgspec.structs.replace(entry.record, claim=prefix)
@@ -366,8 +366,8 @@ class Trash:
         """Write an entry's record, using the agent's reserved disk space if the disk is full."""
 
         def write() -> None:
-            self._records.parent.mkdir(exist_ok=True)
-            self._records.mkdir(mode=0o700, exist_ok=True)
+            self._records_folder.parent.mkdir(exist_ok=True)
+            self._records_folder.mkdir(mode=0o700, exist_ok=True)
             write_durably(self._record_path(entry), msgspec.json.encode(entry.record))
 
         self._reserve.spend(write)
@@ -381,7 +381,7 @@ class Trash:
 
     def _read_entries(self) -> Iterator[Entry]:
         for state in EntryState:
-            for file in self._records.glob(f"*.{state}"):
+            for file in self._records_folder.glob(f"*.{state}"):
                 try:
                     yield self._make_entry(file.stem, msgspec.json.decode(file.read_bytes(), type=TrashRecord), state)
                 except (msgspec.MsgspecError, OSError) as error:
@@ -416,7 +416,7 @@ def _require_trash_folder(path: Path) -> Path:
     return path
 
 
-def _copy_rights(source: Path, target: Path) -> None:
+def _copy_owner_and_mode(source: Path, target: Path) -> None:
     status = source.stat()
     os.chown(target, status.st_uid, status.st_gid)
     shutil.copystat(source, target)

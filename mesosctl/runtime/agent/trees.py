@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from mesosctl.shared.disk_space import Amount
 
-_BLOCK = 512
+_BYTES_PER_BLOCK = 512
 _OPEN_LEVELS = 32
 """The number of directories that a walk keeps open, so that a deep tree cannot use up the file descriptors."""
 _AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
@@ -92,7 +92,7 @@ def measure_tree(root: Path | str) -> Amount:
                 continue
             if entry.status.st_nlink > 1:
                 linked.add(identity)
-            size += entry.status.st_blocks * _BLOCK
+            size += entry.status.st_blocks * _BYTES_PER_BLOCK
         inodes += 1
     return Amount(size, inodes)
 

@@ -8,12 +8,12 @@ The trash (`trash.py`) keeps the data of each destroyed volume for a while, as a
     POST /trash/purge       {"entry": ID}
     POST /trash/receive     {"volume": PERSISTENCE_ID}, answered with {"entry": ID, "path": DIRECTORY}
 
-To import data into a volume, a client calls `receive`, writes the data to that directory on the host, and then
+To import data into a volume, a client posts `receive`, writes the data to that directory on the host, and then
 restores the entry.
 
 Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
-one, and `create_volumes` to put data into one. A `Permit` applies them to one caller. `describe` names a request's
-target in the audit log, and a `Refusal` becomes an HTTP error.
+one, and `create_volumes` to put data into one. A `Permit` applies them to one caller. `amend_audit_entry` names a
+request's target in the audit log, and a `Refusal` becomes an HTTP error.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import view_route
 from mesosctl.runtime.protocol.errors import Refusal
@@ -47,7 +47,7 @@ from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideI
 
 Json = dict[str, Any]
 T = TypeVar("T")
-_MEASURE_SECONDS = 20.0
+_DISK_WORK_TIMEOUT_SECONDS = 20.0
 """How long a request waits for measuring or deleting data. Sizes that are not known by then are left out."""
 
 
@@ -112,7 +112,7 @@ class VolumeApi:
 
         if request.query.get("measure") == "true":
             with suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.to_thread(measure), _MEASURE_SECONDS)
+                await asyncio.wait_for(asyncio.to_thread(measure), _DISK_WORK_TIMEOUT_SECONDS)
         for view in (*live, *trashed):
             view["used_bytes"] = sizes.get(view["path"])
 
@@ -142,7 +142,7 @@ class VolumeApi:
         """
         permit = permit_of(request)
         call = await _read_call(request, Restore)
-        describe(request, target=f"{request.path} {call.entry} {call.volume or call.claim}")
+        amend_audit_entry(request, target=f"{request.path} {call.entry} {call.volume or call.claim}")
         has_both_or_neither = bool(call.volume) == bool(call.claim)
         if has_both_or_neither:
             raise Refusal(400, "Expecting either 'volume' or 'claim'")
@@ -160,30 +160,30 @@ class VolumeApi:
         volume = self._check_restore_target(call, entry, permit)
         with _reporting_failure():
             if entry.state is EntryState.RECEIVING:
-                self._keeper.trash.complete(entry)
+                self._keeper.trash.complete_import(entry)
             self._keeper.restore(entry, volume)
         return web.json_response({})
 
     async def _handle_receive(self, request: web.Request) -> web.Response:
         """Begin an import into a volume, and respond with the new entry and the directory to write the data to."""
         call = await _read_call(request, Receive)
-        describe(request, target=f"{request.path} {call.volume}")
+        amend_audit_entry(request, target=f"{request.path} {call.volume}")
         volume = self._get_writable_volume(call.volume, permit_of(request))
         with _reporting_failure():
-            entry = self._keeper.trash.receive(volume)
+            entry = self._keeper.trash.begin_import(volume)
         return web.json_response({"entry": entry.id, "path": str(entry.inbox)})
 
     async def _handle_purge(self, request: web.Request) -> web.Response:
         """Delete an entry of the trash for good."""
         permit = permit_of(request)
         call = await _read_call(request, Purge)
-        describe(request, target=f"{request.path} {call.entry}")
+        amend_audit_entry(request, target=f"{request.path} {call.entry}")
         entry = self._get_entry(call.entry, permit)
         with _reporting_failure():
-            self._keeper.trash.condemn(entry)
+            self._keeper.trash.mark_for_deletion(entry)
             # After a timeout the thread goes on deleting. The entry is no longer listed in any case.
             with suppress(TimeoutError):
-                await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _MEASURE_SECONDS)
+                await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _DISK_WORK_TIMEOUT_SECONDS)
         return web.json_response({})
 
     def _list_kept_entries(self) -> list[Entry]:

@@ -61,16 +61,16 @@ class VolumeKeeper:
         """Finish any change that the previous agent process left incomplete."""
         volumes = tuple(filter(is_volume, checkpointed))
         self.trash.repair_records(volumes)
-        self.keep(volumes, volumes)
+        self.finish_changes(volumes, volumes)
 
-    def release(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+    def record_destroyed(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
         known, staying = self._index_volumes(before), self._index_volumes(now)
         # If writing the last checkpoint failed, the volumes that were recorded as destroyed at that time still exist.
         self.trash.repair_records(known.values())
         for identity, volume in known.items():
             if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
-                self.trash.announce(volume, self.retention)
+                self.trash.record_destruction(volume, self.retention)
 
     def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
         """Create the directories of the volumes, and return the volumes for which that fails.
@@ -100,7 +100,7 @@ class VolumeKeeper:
         if not (is_new and self.trash.find_claimed_entry(volume)):
             path.mkdir(exist_ok=True)
 
-    def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+    def finish_changes(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Move the destroyed volumes to the trash, and give new volumes the data that is claimed for them.
 
         Failures are only logged, so that one volume does not hold up the others.
@@ -108,18 +108,18 @@ class VolumeKeeper:
         known, volumes = self._index_volumes(before), self._index_volumes(now)
         for entry in self.trash.list_entries(EntryState.MOVING):
             try:
-                self.trash.move_in(entry)
+                self.trash.move_to_trash(entry)
             except OSError as error:
                 entry.is_stuck = True
                 log.error("The destroyed volume %s stays where it is until it expires: %s", entry.origin, error)
 
         # A failure is harmless here, because abandoned imports expire anyway.
         with suppress(OSError):
-            self.trash.abandon_receiving(volumes.values())
+            self.trash.abandon_imports(volumes.values())
 
         for (path, _), volume in volumes.items():
             try:
-                self.trash.hand_over(volume)
+                self.trash.restore_claimed_data(volume)
             except (OSError, ValueError) as error:
                 log.error("Cannot prepare the persistent volume %s: %s", path, error)
             with suppress(OSError, ValueError):  # `prepare` reports it
@@ -135,8 +135,8 @@ class VolumeKeeper:
         # to last.
         retention = self.retention or entry.record.expires - entry.record.trashed
         try:
-            self.trash.move_in(self.trash.announce(volume, retention))
-            self.trash.hand_over(volume)
+            self.trash.move_to_trash(self.trash.record_destruction(volume, retention))
+            self.trash.restore_claimed_data(volume)
         finally:
             self.trash.repair_records((volume,))
             volume_path(self.work_dir, volume).mkdir(parents=True, exist_ok=True)
@@ -153,7 +153,7 @@ class VolumeKeeper:
             # The entry may have been restored while an earlier one was being deleted.
             if entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
                 with skip_on_failure(log, f"delete {entry.path}"):
-                    self.trash.condemn(entry)
+                    self.trash.mark_for_deletion(entry)
                     await asyncio.to_thread(self.trash.erase, entry)
 
     async def list_places(self) -> set[Path]:
@@ -192,7 +192,7 @@ class VolumeKeeper:
             return
 
         was_restorable = entry.state is not EntryState.PURGING
-        self.trash.condemn(entry)
+        self.trash.mark_for_deletion(entry)
         try:
             await asyncio.to_thread(self.trash.erase, entry)
         finally:

@@ -43,7 +43,7 @@ class Withholding:
         self._master = master
         self._volumes = volumes
         self._ip = ip
-        self._ports: set[int] = set()
+        self._withheld_ports: set[int] = set()
         """The agent's ports on which another program was found listening."""
         self._engine = engine
         if engine:
@@ -66,11 +66,13 @@ class Withholding:
 
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
         ports_of_others = _ports_of(resource for other in others for resource in other.resources())
-        self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - ports_of_others
+        self._withheld_ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - ports_of_others
         self._report_if_changed()
 
         program = await asyncio.to_thread(describe_listener, listening[min(occupied)])
-        log.warning("Not offering %d ports that are in use, such as %d by %s", len(self._ports), min(occupied), program)
+        log.warning(
+            "Not offering %d ports that are in use, such as %d by %s", len(self._withheld_ports), min(occupied), program
+        )
         raise LaunchError(f"Port {min(occupied)} is already in use by {program}")
 
     def on_volumes_changed(self) -> None:
@@ -93,9 +95,9 @@ class Withholding:
         while True:
             if self._agent.master and self._agent.release_claims():
                 self._master.register_again()
-            if watched := set(self._ports):
+            if watched := set(self._withheld_ports):
                 freed = watched - (await self._find_listeners()).keys()
-                self._ports -= freed
+                self._withheld_ports -= freed
             self._report_if_changed()
             await asyncio.sleep(_WATCH_SECONDS)
 
@@ -117,7 +119,7 @@ class Withholding:
         is_stopping = self._agent.host_shutdown.has_begun
         return Withheld(
             disks=frozenset(roots),
-            ports=frozenset(self._ports),
+            ports=frozenset(self._withheld_ports),
             everything=is_stopping,
             containers=self._engine is not None and self._engine.is_down,  # Docker is down
         )

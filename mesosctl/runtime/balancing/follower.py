@@ -66,8 +66,8 @@ class MarathonFollower(ABC):
 
     def __init__(self, access: Callable[[], MarathonAccess], what: str, retry_seconds: float) -> None:
         """`access` returns the current settings. `what` is the word for the polled data in log messages."""
-        self._access = access
-        self._what = what
+        self._get_settings = access
+        self._data_name = what
         self._retry_seconds = retry_seconds
         self.trouble = "no answer from Marathon yet"
         """Why the last answer may be out of date. Empty if nothing is wrong."""
@@ -81,7 +81,7 @@ class MarathonFollower(ABC):
         """Poll Marathon forever. After an error, continue with the next server in the list."""
         url = ""
         while True:
-            access = self._access()
+            access = self._get_settings()
             if url not in access.marathons:
                 url = access.marathons[0]
             try:
@@ -120,7 +120,7 @@ class MarathonFollower(ABC):
             try:
                 digest = ""
                 # Changed settings are a new object.
-                while access is self._access():
+                while access is self._get_settings():
                     digest = await self._poll_or_detect_failover(session, url, digest, others)
                     self._is_failing = False
             finally:
@@ -188,5 +188,5 @@ class MarathonFollower(ABC):
         reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
         self.trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"
         if not self._is_failing:
-            log.warning("%s; serving the last %s", self.trouble, self._what)
+            log.warning("%s; serving the last %s", self.trouble, self._data_name)
         self._is_failing = True

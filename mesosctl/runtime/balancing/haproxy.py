@@ -82,7 +82,7 @@ class Haproxy:
         self._folder = Path(settings.run_dir)
         self._file = self._folder / "haproxy.cfg"
         self._process: asyncio.subprocess.Process | None = None
-        self._worker: int | None = None
+        self._current_worker_pid: int | None = None
         """The pid of the worker that serves the most recently loaded configuration."""
 
     @property
@@ -113,7 +113,7 @@ class Haproxy:
         try:
             async with asyncio.timeout(START_SECONDS):
                 before = await self._begin_load()
-                self._worker = await self._wait_for_new_worker(before)
+                self._current_worker_pid = await self._wait_for_new_worker(before)
         except TimeoutError:
             raise HaproxyError(f"HAProxy did not load its configuration within {START_SECONDS} seconds") from None
 
@@ -124,7 +124,7 @@ class Haproxy:
         current worker does not answer or rejects a command.
         """
         processes = await self._query_processes()
-        if not processes or self._worker not in processes.workers:
+        if not processes or self._current_worker_pid not in processes.workers:
             raise HaproxyError("HAProxy does not answer")
 
         for worker in processes.workers:
@@ -135,7 +135,7 @@ class Haproxy:
                 lines = ["no answer"] if reply is None else reply.splitlines()
                 # A successful command prints nothing, or reports what it has changed.
                 errors = [line for line in lines if line and not re.search("changed|no need to change", line)]
-                if errors and worker == self._worker:
+                if errors and worker == self._current_worker_pid:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
     async def list_down_servers(self) -> set[tuple[str, str]]:

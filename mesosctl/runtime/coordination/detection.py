@@ -25,7 +25,7 @@ from mesosctl.runtime.protocol.errors import DecodeError
 
 log = logging.getLogger(__name__)
 
-LABEL = "json.info_"
+CANDIDATE_PREFIX = "json.info_"
 """The prefix of the name of each candidate's node."""
 SESSION_TIMEOUT_SECONDS = 10.0
 RETRY_SECONDS = 1.0
@@ -88,12 +88,14 @@ async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> M
 
 def sort_candidates(names: list[str]) -> list[str]:
     """Return those of the child nodes `names` that are candidates, in order of their numbers. The first one leads."""
-    candidates = [name for name in names if name.startswith(LABEL) and name.removeprefix(LABEL).isdecimal()]
+    candidates = [
+        name for name in names if name.startswith(CANDIDATE_PREFIX) and name.removeprefix(CANDIDATE_PREFIX).isdecimal()
+    ]
     return sorted(candidates, key=_get_sequence_number)
 
 
 def _get_sequence_number(candidate: str) -> int:
-    return int(candidate.removeprefix(LABEL))
+    return int(candidate.removeprefix(CANDIDATE_PREFIX))
 
 
 async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[MasterInfo | None, None]:
@@ -136,12 +138,12 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
                 yield leader
 
             # During a loss of connection, also wake up when the last known leader stops being valid.
-            await _wait(changed, None if session.connected or has_timed_out else seconds_left)
+            await _wait_for_change(changed, None if session.connected or has_timed_out else seconds_left)
     finally:
         await session.close()
 
 
-async def _wait(changed: asyncio.Event, seconds: float | None) -> None:
+async def _wait_for_change(changed: asyncio.Event, seconds: float | None) -> None:
     try:
         async with asyncio.timeout(seconds):
             await changed.wait()

@@ -24,7 +24,7 @@ import time
 from contextlib import suppress
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
-from mesosctl.runtime.coordination.detection import LABEL, sort_candidates
+from mesosctl.runtime.coordination.detection import CANDIDATE_PREFIX, sort_candidates
 from mesosctl.runtime.coordination.release import SessionReleaser
 from mesosctl.runtime.coordination.session import (
     AuthFailedError,
@@ -77,9 +77,9 @@ class Election:
         self._releaser = SessionReleaser(url)
 
         self._info = info
-        self._timeout = session_timeout
+        self._session_timeout = session_timeout
         self._valid_until = 0.0
-        self._node: str | None = None
+        self._own_node: str | None = None
         self._leading_node: str | None = None
 
     @property
@@ -90,7 +90,7 @@ class Election:
     @property
     def _check_timeout(self) -> float:
         """The seconds that a check may take. A leader waits only until its lease ends."""
-        return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._timeout
+        return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._session_timeout
 
     async def run(self) -> None:
         """Take part in the election until cancelled, and keep `leader` and `leads` up to date.
@@ -103,7 +103,7 @@ class Election:
             while True:
                 # Cleared before the check, so that a change during it causes another one.
                 self._check_due.clear()
-                pause = self._timeout / CHECKS_PER_TIMEOUT
+                pause = self._session_timeout / CHECKS_PER_TIMEOUT
                 # The session has a key (its id and password) only while it is connected.
                 if key := self.session.key:
                     self._releaser.register_session(key)
@@ -163,13 +163,13 @@ class Election:
         # arrives, and not when we get its answer.
         started_at = monotonic()
 
-        if self._node is None:
+        if self._own_node is None:
             await self.session.ensure(self.url.path)
         names = await self._list_candidates()
         # Finding our node's name among them proves nothing: if the path was recreated, another candidate may have the
         # same number. So the node's owner is checked too.
         if not await self._owns_node(names):
-            self._node = await self._ensure_own_node(names)
+            self._own_node = await self._ensure_own_node(names)
             names = await self._list_candidates()
 
         leading_node = names[0] if names else None
@@ -179,10 +179,10 @@ class Election:
             leader = self.leader
         self._leading_node = leading_node
 
-        leads = leading_node is not None and leading_node == self._node
+        leads = leading_node is not None and leading_node == self._own_node
         if leads:
             await self.session.set(f"{self.url.path}/{leading_node}", encode(self._info))
-        self._valid_until = started_at + self._timeout * LEASE_FRACTION
+        self._valid_until = started_at + self._session_timeout * LEASE_FRACTION
         self._publish_result(leader, leads=leads)
 
     async def _list_candidates(self) -> list[str]:
@@ -190,9 +190,9 @@ class Election:
 
     async def _owns_node(self, names: list[str]) -> bool:
         """Return whether the node that this master created is among `names`, and belongs to the current session."""
-        if self._node not in names:
+        if self._own_node not in names:
             return False
-        state = await self.session.exists(f"{self.url.path}/{self._node}")
+        state = await self.session.exists(f"{self.url.path}/{self._own_node}")
         return state is not None and state.owner_session_id == self.session.id
 
     async def _ensure_own_node(self, names: list[str]) -> str:
@@ -204,7 +204,7 @@ class Election:
             if state is not None and state.owner_session_id == self.session.id:
                 return name
 
-        prefix = f"{self.url.path}/{LABEL}"
+        prefix = f"{self.url.path}/{CANDIDATE_PREFIX}"
         path = await self.session.create(prefix, encode(self._info), ephemeral=True, sequence=True)
         log.info("Joined the election as %s", path)
         return path.rpartition("/")[2]

@@ -86,10 +86,10 @@ def apply_changes(values: dict[str, bytes], changes: Changes) -> None:
 
 log = logging.getLogger(__name__)
 
-NAME = "registry"
+FILE_NAME = "registry"
 COMPACT_ABOVE_BYTES = 1 << 20
 
-_MARKER = b'{"format":'
+_FORMAT_MARKER_START = b'{"format":'
 """The start of a format marker, with which a later release of the master would announce a new file format.
 
 A line of changes cannot be mistaken for a marker, because its values are strings.
@@ -108,7 +108,7 @@ class FileStorage:
     """
 
     def __init__(self, work_dir: str) -> None:
-        self._path = Path(work_dir, NAME)
+        self._path = Path(work_dir, FILE_NAME)
         self._file: BinaryIO | None = None
         self._lock: BinaryIO | None = None
         self._values: dict[str, bytes] = {}
@@ -154,7 +154,7 @@ class FileStorage:
         content = self._path.read_bytes() if self._path.exists() else b""
         first_line = content.partition(b"\n")[0]
         _checksum, _, marker = first_line.partition(b" ")
-        if marker.startswith(_MARKER):
+        if marker.startswith(_FORMAT_MARKER_START):
             raise UnknownFormatError(str(self._path), marker)
 
         complete_length = 0

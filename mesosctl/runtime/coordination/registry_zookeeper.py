@@ -36,7 +36,7 @@ caller.
 """
 NODES_PER_REQUEST = 64
 RETRY_SECONDS = 0.1
-MAX_LOSSES = 5
+MAX_CONNECTION_LOSSES = 5
 """After this many consecutive lost connections, a change above MAX_TRANSACTION_BYTES is considered too large.
 
 Closing the connection is ZooKeeper's only way to reject a request above `jute.maxbuffer` (1 MB).
@@ -62,9 +62,9 @@ class ZooKeeperStorage:
         self._root = f"{path}/registry"
         self._protection = Protection(session, path, election)
         self._protects_root = protects_root
-        self._protecting: asyncio.Task[None] | None = None
+        self._protection_task: asyncio.Task[None] | None = None
         # The version of the node `registry` as this master has left it. It changes when another master takes over.
-        self._version = -1
+        self._root_version = -1
         self._existing_paths: set[str] = set()
         """The paths of the value nodes that exist. A write must know whether to create a node or to set it."""
 
@@ -75,12 +75,12 @@ class ZooKeeperStorage:
         """
         needs_protection = await self._protection.check_if_needed()
         if needs_protection or self._protects_root:
-            self._protecting = keep_running(lambda: self._protect(needs_protection))
+            self._protection_task = keep_running(lambda: self._protect(needs_protection))
 
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
         takeover_count = read_counter(content, f"The ZooKeeper node {self._root}") + 1
-        self._version = state.version + 1
+        self._root_version = state.version + 1
         await self._commit([methodcaller("set_data", self._root, b"%d" % takeover_count, version=state.version)])
 
         await self._make_shards()
@@ -103,7 +103,7 @@ class ZooKeeperStorage:
                 except ConnectionLoss:
                     losses += 1
                     size = sum(len(value or b"") for value in part.values())
-                    if losses >= MAX_LOSSES and size > MAX_TRANSACTION_BYTES:
+                    if losses >= MAX_CONNECTION_LOSSES and size > MAX_TRANSACTION_BYTES:
                         raise TooLargeError(
                             f"ZooKeeper closed the connection on a value of {size} bytes ({next(iter(part))}):"
                             f" raise jute.maxbuffer on its servers"
@@ -118,8 +118,8 @@ class ZooKeeperStorage:
                     self._existing_paths.add(path)
 
     async def close(self) -> None:
-        if self._protecting:
-            self._protecting.cancel()
+        if self._protection_task:
+            self._protection_task.cancel()
 
     async def _read_nodes(self, paths: list[str]) -> list[bytes]:
         """Return the contents of nodes, in order. Uses `multiRead` for many nodes, if the server supports it."""
@@ -145,7 +145,7 @@ class ZooKeeperStorage:
 
     def _add_version_check(self, transaction: Any) -> None:
         """Make a transaction fail if another master has taken over the registry."""
-        transaction.check(self._root, self._version)
+        transaction.check(self._root, self._root_version)
 
     def _build_operations(self, changes: Changes) -> Iterator[Operation]:
         for key, value in changes.items():

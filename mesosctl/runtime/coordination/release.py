@@ -39,7 +39,7 @@ while read -r line; do last=$line; done
 """
 
 
-class _Orphan(msgspec.Struct, frozen=True):
+class _OrphanedSession(msgspec.Struct, frozen=True):
     """The session of a dead candidate, with everything that is needed to resume it."""
 
     url: ZooKeeperUrl
@@ -65,7 +65,7 @@ class SessionReleaser:
                 self._shell = _start_shell()
             if key != self._key:
                 assert self._shell.stdin
-                self._shell.stdin.write(msgspec.json.encode(_Orphan(self._url, key)) + b"\n")
+                self._shell.stdin.write(msgspec.json.encode(_OrphanedSession(self._url, key)) + b"\n")
                 self._key = key
         except OSError as error:
             log.warning("If this process dies, its successor must wait for the session timeout: %s", error)
@@ -86,7 +86,7 @@ def _start_shell() -> subprocess.Popen[bytes]:
     return subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0, start_new_session=True)
 
 
-def _release(orphan: _Orphan) -> str:
+def _release(orphan: _OrphanedSession) -> str:
     """Resume and close a session, and return a message about the outcome. Blocks while ZooKeeper is unreachable."""
     client = new_client(orphan.url, TIMEOUT_SECONDS, resume=orphan.key)
     client.start_async().wait()
@@ -112,7 +112,7 @@ def main() -> None:
     signal.alarm(TIMEOUT_SECONDS)
     logging.disable()  # attempts to connect would only repeat what the candidate has logged
     try:
-        _exit_with_message(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan)), 0)
+        _exit_with_message(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_OrphanedSession)), 0)
     except ValueError as error:  # the files for TLS have changed
         _exit_with_message(f"{failure}: {error}", 1)
 

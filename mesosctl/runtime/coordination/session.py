@@ -319,7 +319,7 @@ class ZooKeeperSession:
         """Wait for one of kazoo's asynchronous results, and return its value or raise its exception."""
         future: asyncio.Future[Any] = self._loop.create_future()
 
-        def settle() -> None:
+        def copy_result() -> None:
             if future.done():
                 return
             if result.exception is not None:
@@ -327,12 +327,12 @@ class ZooKeeperSession:
             else:
                 future.set_result(result.value)
 
-        def hand_over(_: object) -> None:
+        def schedule_on_loop(_: object) -> None:
             if not self._loop.is_closed():
-                self._loop.call_soon_threadsafe(settle)
+                self._loop.call_soon_threadsafe(copy_result)
 
         # kazoo calls this in one of its own threads when the result is ready.
-        result.rawlink(hand_over)
+        result.rawlink(schedule_on_loop)
         return await future
 
 

@@ -38,7 +38,7 @@ _SHORT_ANSWER_SECONDS = 1.0
 _ENGINE_WAIT_SECONDS = 30.0
 """How long a stop waits for the engine to come back. Without the engine, the last output and exit status are lost."""
 _LAST_OUTPUT_SECONDS = 1.0
-_KILLED = 137
+_SIGKILL_EXIT_CODE = 137
 """The exit code of a container that got SIGKILL."""
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
 """How often, and how many seconds apart, the engine is asked whether a container was killed for lack of memory."""
@@ -62,7 +62,9 @@ class Ended(msgspec.Struct, frozen=True):
     reason: TaskStatus.Reason | None = None
 
 
-_UNKNOWN_EXIT = Ended(_KILLED << 8, "Container ended while Docker's engine was away; its exit status is unknown")
+_UNKNOWN_EXIT = Ended(
+    _SIGKILL_EXIT_CODE << 8, "Container ended while Docker's engine was away; its exit status is unknown"
+)
 
 
 class DockerContainer:
@@ -71,11 +73,11 @@ class DockerContainer:
     def __init__(self, engine: Engine, place: ContainerPlace) -> None:
         """`place` has the settings that the agent chose for the container, such as its name and CPUs."""
         self._engine = engine
-        self._place = place
+        self._settings = place
         self._stop_signal = "SIGTERM"
         self._has_init = False
-        self._process: FirstProcess | None = None
-        self._signalled = asyncio.Event()
+        self._first_process: FirstProcess | None = None
+        self._stop_requested = asyncio.Event()
         self._is_engine_bypassed = False
         """Whether the engine has failed to answer during the stop, so that signals are sent from the host."""
         self._killed = False
@@ -90,7 +92,7 @@ class DockerContainer:
         `request` is the body of Docker's create call. `started` is called once the container runs. `secrets` are the
         names of environment variables to leave out of that report. Raises EngineError.
         """
-        name = self._place.name
+        name = self._settings.name
         tty = bool(request.get("Tty"))
         await self._engine.create(name, request)
 
@@ -104,7 +106,7 @@ class DockerContainer:
             details = await self._inspect()
             self._stop_signal = details["Config"].get("StopSignal") or self._stop_signal
             self._has_init = bool(details["HostConfig"].get("Init"))
-            self._process = FirstProcess(details["State"]["Pid"], details["Id"])
+            self._first_process = FirstProcess(details["State"]["Pid"], details["Id"])
 
             # Keep the secrets out of the report, which contains the whole inspection.
             variables = details["Config"].get("Env") or ()
@@ -115,9 +117,9 @@ class DockerContainer:
             started(report)
 
             # On cgroup v2, the engine may have converted the container's CPU shares to the wrong weight.
-            if self._place.has_cpu_weight:
+            if self._settings.has_cpu_weight:
                 with suppress(EngineError, OSError):  # it may have ended already
-                    await correct_weight(self._engine, details, self._place.weighed_cpus)
+                    await correct_weight(self._engine, details, self._settings.weighed_cpus)
             exit_code = await self._wait_for_exit(output_task, tty=tty)
         finally:
             output_task.cancel()
@@ -128,9 +130,9 @@ class DockerContainer:
 
         `delivered` is called once the container has been signalled, which takes a while if the engine is away.
         """
-        assert self._process is not None
-        self._signalled.set()
-        process, number = self._process, parse_signal(self._stop_signal)
+        assert self._first_process is not None
+        self._stop_requested.set()
+        process, number = self._first_process, parse_signal(self._stop_signal)
         self._is_engine_bypassed = not await self._wait_for_engine()
 
         # A shell that runs the task's command would not pass the signal on. So such a shell is frozen, its programs are
@@ -145,7 +147,7 @@ class DockerContainer:
             delivered()
 
     async def kill(self) -> None:
-        self._signalled.set()
+        self._stop_requested.set()
         self._killed = True
         await self._send_signal("SIGKILL")
 
@@ -164,7 +166,7 @@ class DockerContainer:
     async def _engine_answers(self, seconds: float) -> bool:
         try:
             async with asyncio.timeout(seconds):
-                await self._engine.inspect(self._place.name)
+                await self._engine.inspect(self._settings.name)
         except (EngineError, TimeoutError):
             return False
         return True
@@ -175,11 +177,11 @@ class DockerContainer:
         The signal goes through the engine or, if the engine is away, directly from the host.
         """
         while True:
-            if self._is_engine_bypassed and self._process and self._process.signal(parse_signal(signal)):
+            if self._is_engine_bypassed and self._first_process and self._first_process.signal(parse_signal(signal)):
                 return
             try:
                 async with asyncio.timeout(_ANSWER_SECONDS):
-                    await self._engine.kill(self._place.name, signal)
+                    await self._engine.kill(self._settings.name, signal)
                 return
             except (EngineAway, TimeoutError):
                 if self._is_engine_bypassed:
@@ -198,7 +200,7 @@ class DockerContainer:
         variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
 
         try:
-            return await self._engine.run(self._place.name, arguments, variables, running)
+            return await self._engine.run(self._settings.name, arguments, variables, running)
         except EngineError as error:
             running.clear()
             await self._block_if_exited()
@@ -213,7 +215,7 @@ class DockerContainer:
         that the health check fails.
         """
         try:
-            details = await self._engine.inspect(self._place.name)
+            details = await self._engine.inspect(self._settings.name)
         except EngineError:
             if self._has_ended():
                 raise OSError("The container has ended while Docker's engine is away") from None
@@ -222,7 +224,7 @@ class DockerContainer:
             await asyncio.Event().wait()
 
     def _has_ended(self) -> bool:
-        return self._process is not None and self._process.has_ended
+        return self._first_process is not None and self._first_process.has_ended
 
     async def _determine_outcome(self, code: int | None) -> Ended:
         """Return how the container ended. `code` is its exit code, or None if the engine could not report one."""
@@ -236,7 +238,7 @@ class DockerContainer:
             for _ in range(_MEMORY_TRIES):
                 details = await self._inspect()
                 state = details["State"]
-                if state["ExitCode"] != _KILLED or self._signalled.is_set() or state.get("OOMKilled"):
+                if state["ExitCode"] != _SIGKILL_EXIT_CODE or self._stop_requested.is_set() or state.get("OOMKilled"):
                     break
                 await asyncio.sleep(_MEMORY_SECONDS)
         except EngineAway:  # without live-restore, the engine stops its containers and then exits
@@ -244,9 +246,9 @@ class DockerContainer:
         return _describe_exit(details)
 
     async def _inspect(self) -> Json:
-        details = await self._engine.inspect(self._place.name)
+        details = await self._engine.inspect(self._settings.name)
         if details is None:
-            raise EngineError(f"The container {self._place.name} is gone")
+            raise EngineError(f"The container {self._settings.name} is gone")
         return details
 
     async def _wait_for_exit(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
@@ -295,12 +297,12 @@ class DockerContainer:
         """
         with suppress(EngineError):
             # A negative code is no exit code, so look at the container's state instead.
-            if (code := await self._engine.wait(self._place.name)) >= 0:
+            if (code := await self._engine.wait(self._settings.name)) >= 0:
                 return code
 
         state = (await self._inspect())["State"]
         if state["Running"]:
-            raise EngineAway(f"The engine has stopped waiting for {self._place.name}")
+            raise EngineAway(f"The engine has stopped waiting for {self._settings.name}")
         return int(state["ExitCode"])
 
     async def _wait_without_engine(self) -> None:
@@ -309,7 +311,7 @@ class DockerContainer:
         A container that exits by itself is left to the engine, because only the exit status distinguishes a finished
         job from a failed one.
         """
-        await self._signalled.wait()
+        await self._stop_requested.wait()
         while not self._has_ended():
             await asyncio.sleep(_POLL_SECONDS)
         # As long as the engine answers, it will report the exit itself, and the caller cancels this method.
@@ -326,7 +328,7 @@ class DockerContainer:
         `attached` is set once the stream is open.
         """
         # `stream` is 1 or 2, which is also the file descriptor to write to.
-        async for stream, chunk in self._engine.output(self._place.name, tty=tty, ready=attached.set):
+        async for stream, chunk in self._engine.output(self._settings.name, tty=tty, ready=attached.set):
             written = 0
             with suppress(OSError):  # a full disk must not stop the task
                 while written < len(chunk):

@@ -34,7 +34,7 @@ LABEL_AGENT = "mesos.agent.work_dir"
 """The label that marks an agent's containers, because other agents and programs may use the same engine."""
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
-_CPUS_FOR_NONE = 0.1
+_DEFAULT_WEIGHT_CPUS = 0.1
 """The `cpus` from which the weight is computed if a task requests none.
 
 Such a container then weighs as much as a plain task without `cpus`, which has only its executor's share.
@@ -46,8 +46,8 @@ _MB = 2**20
 _UNBOUNDED_DRIVER = "json-file"
 """The log driver that has no size limit by default."""
 _Network = ContainerInfo.DockerInfo.Network
-_FROM_HOST = MountPropagation(MountPropagation.Mode.HOST_TO_CONTAINER)
-_MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none"}
+_PROPAGATION_FROM_HOST = MountPropagation(MountPropagation.Mode.HOST_TO_CONTAINER)
+_NETWORK_MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none"}
 
 
 class SharedGroup(msgspec.Struct, frozen=True):
@@ -100,7 +100,7 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     @property
     def weighed_cpus(self) -> float:
         """The `cpus` that determine the container's weight in the shared group."""
-        return self.cpus or _CPUS_FOR_NONE
+        return self.cpus or _DEFAULT_WEIGHT_CPUS
 
     @property
     def has_cpu_weight(self) -> bool:
@@ -323,7 +323,7 @@ def _format_volume(volume: Volume, place: ContainerPlace) -> str:
                 return f"{volume.source.docker_volume.name}:{target}:{_mode(volume)}"
             case Volume.Source.Type.HOST_PATH if volume.source.host_path:
                 source = volume.source.host_path.path
-                if volume.source.host_path.mount_propagation == _FROM_HOST:
+                if volume.source.host_path.mount_propagation == _PROPAGATION_FROM_HOST:
                     options += ",rslave"
             case Volume.Source.Type.SANDBOX_PATH if volume.source.sandbox_path:
                 source = volume.source.sandbox_path.path
@@ -403,7 +403,7 @@ def _apply_network(
 
     Each published host port must be among the task's `resources`.
     """
-    mode = _MODES.get(docker.network)
+    mode = _NETWORK_MODES.get(docker.network)
     if docker.network is _Network.USER:
         if len(container.network_infos) != 1 or not container.network_infos[0].name:
             raise RequestError("A user-defined network needs one network info with its name")

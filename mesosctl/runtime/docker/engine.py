@@ -25,12 +25,12 @@ from mesosctl.runtime.docker.answers import ContainerSummary, EngineInfo, ImageS
 Json = dict[str, Any]
 
 STDOUT, STDERR = 1, 2
-NEWEST = 1, 51
+NEWEST_API_VERSION = 1, 51
 """The newest version of the API that this client knows (Docker 28.3)."""
 _MAC_PER_NETWORK_SINCE = 1, 44
 """From this API version on, a container's MAC address is set per network."""
 _BAD_REQUEST, _NOT_FOUND, _CONFLICT = 400, 404, 409
-_FRAME_HEAD = 8
+_FRAME_HEADER_BYTES = 8
 _SWAP_FACTOR = 2
 """Docker's default limit for memory and swap together, as a multiple of the memory limit."""
 
@@ -73,7 +73,7 @@ class Engine:
         async with self._send("GET", "/_ping") as answer:
             match = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
         engine_version = (int(match[1]), int(match[2])) if match else None
-        self._version = min(NEWEST, engine_version) if engine_version else NEWEST
+        self._version = min(NEWEST_API_VERSION, engine_version) if engine_version else NEWEST_API_VERSION
         self._lowers_file_limit = engine_version is not None and engine_version >= open_files.LOWERED_SINCE
 
     async def info(self) -> EngineInfo:
@@ -135,7 +135,7 @@ class Engine:
         if self._version is None:
             await self.ping()
         if "MacAddress" in body and self._version and self._version >= _MAC_PER_NETWORK_SINCE:
-            body = _with_mac_of_network(body)
+            body = _move_mac_to_network(body)
         if self._lowers_file_limit:
             body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
@@ -378,7 +378,7 @@ class Engine:
             raise EngineAway(f"Docker engine at {self._socket}: {str(error) or type(error).__name__}") from None
 
 
-def _with_mac_of_network(body: Json) -> Json:
+def _move_mac_to_network(body: Json) -> Json:
     """Return the body of a create call with the container's MAC address moved to its network."""
     network = body.get("HostConfig", {}).get("NetworkMode") or "default"
     networking = body.get("NetworkingConfig") or {}
@@ -412,7 +412,7 @@ async def read_frames(content: aiohttp.StreamReader | asyncio.StreamReader) -> A
     """
     while True:
         try:
-            head = await content.readexactly(_FRAME_HEAD)
+            head = await content.readexactly(_FRAME_HEADER_BYTES)
             yield head[0], await content.readexactly(int.from_bytes(head[4:], "big"))
         except (EOFError, aiohttp.ClientError):
             return

@@ -101,7 +101,7 @@ def _read_host_file(name: str) -> str:
         raise ValueError(f"{name} is not UTF-8 text") from None
 
 
-_APPENDED: dict[str, tuple[str, Reader]] = {
+_LIST_OPTIONS: dict[str, tuple[str, Reader]] = {
     "env": ("Env", str),
     "volume": ("HostConfig.Binds", str),
     "cap-add": ("HostConfig.CapAdd", str),
@@ -118,16 +118,16 @@ _APPENDED: dict[str, tuple[str, Reader]] = {
     "volumes-from": ("HostConfig.VolumesFrom", str),
 }
 """The options that may be repeated. Each has the dotted path of the list that it appends to, and its parser."""
-_FILES = {"env-file": "Env", "label-file": "Labels"}
+_FILE_OPTIONS = {"env-file": "Env", "label-file": "Labels"}
 """The options whose value is a file with one entry per line, each with the field that receives the entries."""
-_MAPPED = {
+_MAP_OPTIONS = {
     "label": "Labels",
     "log-opt": "HostConfig.LogConfig.Config",
     "storage-opt": "HostConfig.StorageOpt",
     "sysctl": "HostConfig.Sysctls",
 }
 """The options whose value is NAME=VALUE, each with the dotted path of the object that collects them."""
-_SET: dict[str, tuple[str, Reader]] = {
+_SINGLE_VALUE_OPTIONS: dict[str, tuple[str, Reader]] = {
     "hostname": ("Hostname", str),
     "domainname": ("Domainname", str),
     "user": ("User", str),
@@ -183,19 +183,19 @@ def _apply_option(body: Json, name: str, value: str) -> None:
     """Apply one option, given by its long name, to the body. Raises ValueError if it is invalid or not allowed."""
     if name in _REFUSED:
         raise ValueError("it is not allowed for a task's container")
-    if name in _APPENDED:
-        path, parse = _APPENDED[name]
+    if name in _LIST_OPTIONS:
+        path, parse = _LIST_OPTIONS[name]
         parent, key = _resolve_path(body, path)
         parent.setdefault(key, []).append(parse(value))
-    elif name in _MAPPED:
-        parent, key = _resolve_path(body, _MAPPED[name])
+    elif name in _MAP_OPTIONS:
+        parent, key = _resolve_path(body, _MAP_OPTIONS[name])
         entry_name, _, entry_value = value.partition("=")
         parent.setdefault(key, {})[entry_name] = entry_value
-    elif name in _SET:
-        path, parse = _SET[name]
+    elif name in _SINGLE_VALUE_OPTIONS:
+        path, parse = _SINGLE_VALUE_OPTIONS[name]
         parent, key = _resolve_path(body, path)
         parent[key] = parse(value)
-    elif name in _FILES:
+    elif name in _FILE_OPTIONS:
         _apply_file(body, name, value)
     elif name == "tmpfs":
         target, _, options = value.partition(":")
@@ -216,7 +216,7 @@ def _apply_file(body: Json, name: str, path: str) -> None:
 
     The engine expects variables as a list of such lines, and labels as a map.
     """
-    parent, key = _resolve_path(body, _FILES[name])
+    parent, key = _resolve_path(body, _FILE_OPTIONS[name])
     stripped = (line.strip() for line in _read_host_file(path).splitlines())
     lines = [line for line in stripped if line and not line.startswith("#")]
     if name == "env-file":

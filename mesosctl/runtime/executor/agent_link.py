@@ -30,7 +30,7 @@ from mesosctl.runtime.tls import load_client_tls
 from mesosctl.runtime.tls_choice import TlsChoice
 
 _STDERR = 2
-_BACKOFF_SECONDS = 1.0
+_MAX_BACKOFF_SECONDS = 1.0
 """The longest wait before reconnecting.
 
 The agent sets a limit too (MESOS_SUBSCRIPTION_BACKOFF_MAX). Half of that limit is used if it is shorter, so that no
@@ -71,18 +71,18 @@ class AgentLink:
         self.shutdown_grace_seconds = parse_duration(environment["MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD"])
 
         self._connection = AgentConnection(self.endpoint)
-        self._checkpoint = environment["MESOS_CHECKPOINT"] == "1"
+        self._uses_checkpointing = environment["MESOS_CHECKPOINT"] == "1"
         self._recovery_seconds = parse_duration(environment.get("MESOS_RECOVERY_TIMEOUT", "15mins"))
         max_backoff = parse_duration(environment.get("MESOS_SUBSCRIPTION_BACKOFF_MAX", "1secs"))
-        self._backoff_seconds = min(max_backoff / 2, _BACKOFF_SECONDS)
+        self._backoff_seconds = min(max_backoff / 2, _MAX_BACKOFF_SECONDS)
 
-        self._calls: asyncio.Queue[Call] = asyncio.Queue()
+        self._call_queue: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
-        self._running: set[asyncio.Task[None]] = set()
+        self._background_tasks: set[asyncio.Task[None]] = set()
         self._logged_failures: set[str] = set()
 
     def send(self, call: Call) -> None:
-        self._calls.put_nowait(call)
+        self._call_queue.put_nowait(call)
 
     def stop(self) -> None:
         self._done.set()
@@ -99,12 +99,12 @@ class AgentLink:
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run `work` in the background. Its exception goes to the loop's exception handler, like a callback's."""
         task = asyncio.create_task(work)
-        self._running.add(task)
+        self._background_tasks.add(task)
         task.add_done_callback(self._on_task_done)
         return task
 
     def _on_task_done(self, task: asyncio.Task[None]) -> None:
-        self._running.discard(task)
+        self._background_tasks.discard(task)
         if not task.cancelled():
             # This raises the task's exception, if it has one.
             task.result()
@@ -172,7 +172,7 @@ class AgentLink:
                 deadline = loop.time() + self._recovery_seconds
             else:
                 self.endpoint.tls.record_failure()  # the agent may have been restarted with TLS, or without it
-            if not self._checkpoint or loop.time() > deadline:
+            if not self._uses_checkpointing or loop.time() > deadline:
                 break
             await asyncio.sleep(random.uniform(0, self._backoff_seconds))
         executor.abandoned()
@@ -180,7 +180,7 @@ class AgentLink:
     async def _send_calls(self) -> None:
         """Send the queued calls in order. A failed call is dropped here, because the next subscription repeats it."""
         while True:
-            call = await self._calls.get()
+            call = await self._call_queue.get()
             try:
                 await self._connection.call(encode(call))
             except (OSError, EOFError, CallRefusedError, ValueError) as error:
@@ -205,7 +205,7 @@ class AgentConnection:
 
     def __init__(self, agent: AgentEndpoint) -> None:
         self._agent = agent
-        self._calls: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
+        self._call_connection: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
 
     async def subscribe(self, body: bytes) -> AsyncIterator[bytes]:
         """Yield the records of the event stream, until it ends. Raises OSError, CallRefusedError, RecordError."""
@@ -228,25 +228,25 @@ class AgentConnection:
 
         If a reused connection fails, it may have been idle for too long, so the call is repeated once on a new one.
         """
-        is_new_connection = self._calls is None
+        is_new_connection = self._call_connection is None
         try:
             await self._call(body)
         except (OSError, asyncio.IncompleteReadError):
-            self._close_calls()
+            self._close_call_connection()
             if is_new_connection:
                 raise ConnectionError("The agent closed the connection") from None
             await self._call(body)
 
     async def _call(self, body: bytes) -> None:
-        if self._calls is None:
-            self._calls = await self._agent.open()
-        await self._exchange(*self._calls, body, expected=202)
+        if self._call_connection is None:
+            self._call_connection = await self._agent.open()
+        await self._exchange(*self._call_connection, body, expected=202)
 
-    def _close_calls(self) -> None:
-        if self._calls:
-            _, writer = self._calls
+    def _close_call_connection(self) -> None:
+        if self._call_connection:
+            _, writer = self._call_connection
             writer.close()
-            self._calls = None
+            self._call_connection = None
 
     async def _exchange(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, body: bytes, expected: int
@@ -289,10 +289,10 @@ async def _read_line(reader: asyncio.StreamReader) -> str:
     return (await reader.readuntil(b"\r\n"))[:-2].decode("latin-1")
 
 
-TOKEN = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
-HOSTNAME = "MESOSCTL_AGENT_HOSTNAME"
+TOKEN_VARIABLE = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
+HOSTNAME_VARIABLE = "MESOSCTL_AGENT_HOSTNAME"
 """The environment variable with the agent's host name. It is set if the agent uses TLS."""
-TLS_NOW = "MESOSCTL_AGENT_TLS"
+TLS_FILE_VARIABLE = "MESOSCTL_AGENT_TLS"
 """The environment variable with the path of a file to which the agent writes its TLS settings at each start.
 
 From that file, a running executor learns whether a restarted agent has other settings.
@@ -345,13 +345,15 @@ def parse_agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
         asks_first=False,
         read_again=(lambda: load_client_tls(_read_current_tls_variables(environment))) if tls else None,
     )
-    return AgentEndpoint(host.strip("[]"), int(port), choice, environment.get(HOSTNAME), environment.get(TOKEN))
+    return AgentEndpoint(
+        host.strip("[]"), int(port), choice, environment.get(HOSTNAME_VARIABLE), environment.get(TOKEN_VARIABLE)
+    )
 
 
 def _read_current_tls_variables(environment: Mapping[str, str]) -> Mapping[str, str]:
     """Return the TLS variables that the agent wrote at its latest start, or `environment` if they cannot be read."""
     try:
-        with open(environment[TLS_NOW], "rb") as file:
+        with open(environment[TLS_FILE_VARIABLE], "rb") as file:
             return msgspec.json.decode(file.read(), type=dict[str, str])
     except (KeyError, OSError, msgspec.MsgspecError):
         return environment

@@ -10,16 +10,32 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from mesosctl.runtime.clock import LoopClock
-from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN, AgentEndpoint, AgentLink, log
+from mesosctl.runtime.executor.agent_link import (
+    HOSTNAME_VARIABLE,
+    TLS_FILE_VARIABLE,
+    TOKEN_VARIABLE,
+    AgentEndpoint,
+    AgentLink,
+    log,
+)
 from mesosctl.runtime.executor.command_core import CommandExecutor
-from mesosctl.runtime.process.spawn import TASK_USER
+from mesosctl.runtime.process.spawn import TASK_USER_VARIABLE
 from mesosctl.runtime.process.task_process import TaskProcess
 from mesosctl.runtime.protocol.tasks import TaskInfo
 
 if TYPE_CHECKING:
     from mesosctl.runtime.executor.checks.machine import CheckProber
 
-_PRIVATE = frozenset((TASK_USER, TOKEN, HOSTNAME, TLS_NOW, "LIBPROCESS_SSL_KEY_FILE", "LIBPROCESS_SSL_CERT_FILE"))
+_PRIVATE_VARIABLES = frozenset(
+    (
+        TASK_USER_VARIABLE,
+        TOKEN_VARIABLE,
+        HOSTNAME_VARIABLE,
+        TLS_FILE_VARIABLE,
+        "LIBPROCESS_SSL_KEY_FILE",
+        "LIBPROCESS_SSL_CERT_FILE",
+    )
+)
 """The executor's environment variables that its task does not inherit."""
 
 
@@ -29,8 +45,8 @@ class CommandProgram(AgentLink):
     def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
         super().__init__(environment, agent)
         self._executor = CommandExecutor(self.identity, self.shutdown_grace_seconds, LoopClock(), self)
-        inherited = {name: value for name, value in environment.items() if name not in _PRIVATE}
-        self._process = TaskProcess(inherited, environment.get(TASK_USER), self._executor.on_exited)
+        inherited = {name: value for name, value in environment.items() if name not in _PRIVATE_VARIABLES}
+        self._process = TaskProcess(inherited, environment.get(TASK_USER_VARIABLE), self._executor.on_exited)
 
     def start(self, task: TaskInfo) -> None:
         self._process.start(task)

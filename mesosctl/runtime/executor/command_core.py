@@ -53,13 +53,13 @@ class CommandExecutor:
         self._reports = Reports(identity, clock, effects.send)
         self._framework: FrameworkInfo | None = None
         # None until the agent has sent the task.
-        self._life: TaskLife | None = None
-        self._orphaned = False
+        self._task: TaskLife | None = None
+        self._is_abandoned = False
         """Whether the agent is gone for good. The executor then exits without waiting for acknowledgements."""
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call, for the first subscription or a later one."""
-        return self._reports.make_subscribe_call([self._life.info] if self._life else [])
+        return self._reports.make_subscribe_call([self._task.info] if self._task else [])
 
     def event(self, event: Event) -> None:
         """Handle an event of the agent."""
@@ -67,17 +67,17 @@ class CommandExecutor:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
                 self._reports.on_subscribed()
-                if self._life:
-                    self._life.agent_found()
-            case Event.Type.LAUNCH if event.launch and self._life is None:
+                if self._task:
+                    self._task.agent_found()
+            case Event.Type.LAUNCH if event.launch and self._task is None:
                 self._launch(event.launch.task)
-            case Event.Type.KILL if event.kill and self._life and event.kill.task_id == self._life.info.task_id:
+            case Event.Type.KILL if event.kill and self._task and event.kill.task_id == self._task.info.task_id:
                 policy = event.kill.kill_policy
-                self._life.kill(grace_seconds(policy) if policy else self._life.grace_seconds)
+                self._task.kill(grace_seconds(policy) if policy else self._task.grace_seconds)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 # Exit once the task has ended and no status is waiting for its acknowledgement.
-                if self._life and not self._life.is_alive and not self._reports.waiting:
+                if self._task and not self._task.is_alive and not self._reports.waiting:
                     self._effects.stop()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
                 self._shut_down()
@@ -86,26 +86,26 @@ class CommandExecutor:
 
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""
-        if self._life:
-            self._life.agent_lost()
+        if self._task:
+            self._task.agent_lost()
 
     def abandoned(self) -> None:
         """Kill the task and exit, because the agent is gone for good or does not know this executor."""
-        self._orphaned = True
+        self._is_abandoned = True
         self._shut_down()
 
     def on_crashed(self, message: str) -> list[Call]:
         """Fail the task after an unexpected exception, and return the calls to send before exiting."""
-        if self._life:
-            self._life.on_executor_crashed(message)
+        if self._task:
+            self._task.on_executor_crashed(message)
         return self._reports.make_unacknowledged_calls()
 
     def on_started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:
         """Report that the command is running. The arguments go into the status update."""
-        assert self._life is not None
-        self._life.on_started(container_status, data, labels)
+        assert self._task is not None
+        self._task.on_started(container_status, data, labels)
 
     def on_failed(self, problem: str, *, may_have_started: bool = False) -> None:
         """Fail the task because its command could not be started.
@@ -113,35 +113,35 @@ class CommandExecutor:
         With `may_have_started`, the status update gets a reason that does not rule out that the command has run.
         Marathon uses the reason to tell whether the task can have touched its volume.
         """
-        assert self._life is not None
+        assert self._task is not None
         if may_have_started:
-            self._life.on_start_failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
+            self._task.on_start_failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
         else:
-            self._life.on_start_failed(problem)
-        self._stop_if_orphaned()
+            self._task.on_start_failed(problem)
+        self._stop_if_abandoned()
 
     def on_stop_signal_pending(self) -> None:
         """Suspend the task's grace period, because the stop signal has not reached the command yet."""
-        assert self._life is not None
-        self._life.stop_signal_pending()
+        assert self._task is not None
+        self._task.stop_signal_pending()
 
     def on_stop_signal_delivered(self) -> None:
         """Start the task's grace period, now that the stop signal has reached the command."""
-        assert self._life is not None
-        self._life.stop_signal_delivered()
+        assert self._task is not None
+        self._task.stop_signal_delivered()
 
     def on_exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """Report that the command has exited. `status` is encoded as by waitpid(2).
 
         `limitation` is given if the command was killed for exceeding a resource limit.
         """
-        assert self._life is not None
-        self._life.on_exited(status, message, limitation)
-        self._stop_if_orphaned()
+        assert self._task is not None
+        self._task.on_exited(status, message, limitation)
+        self._stop_if_abandoned()
 
     def _launch(self, task: TaskInfo) -> None:
         supports_killing_state = has_killing_state(self._framework)
-        self._life = TaskLife(
+        self._task = TaskLife(
             task, self._clock, self._effects, self._reports.report, has_killing_state=supports_killing_state
         )
         try:
@@ -151,12 +151,12 @@ class CommandExecutor:
 
     def _shut_down(self) -> None:
         """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""
-        if self._life and self._life.is_alive:
+        if self._task and self._task.is_alive:
             max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
-            self._life.kill(min(self._life.grace_seconds, max_grace_seconds))
-        elif self._orphaned or not self._reports.waiting:
+            self._task.kill(min(self._task.grace_seconds, max_grace_seconds))
+        elif self._is_abandoned or not self._reports.waiting:
             self._effects.stop()
 
-    def _stop_if_orphaned(self) -> None:
-        if self._orphaned:
+    def _stop_if_abandoned(self) -> None:
+        if self._is_abandoned:
             self._effects.stop()

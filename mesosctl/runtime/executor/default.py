@@ -92,7 +92,7 @@ CONTAINERS = "containers"
 TASKS = "tasks"
 """The folder that has, for each task, a link to the sandbox of its container."""
 _RETRY_SECONDS = 1.0
-_FAILURES = (OSError, EOFError, ValueError, AgentCallError)
+_CALL_ERRORS = (OSError, EOFError, ValueError, AgentCallError)
 _SandboxPath = Volume.Source.SandboxPath
 
 
@@ -125,7 +125,7 @@ class DefaultProgram(AgentLink):
     async def _launch(self, container_id: ContainerID, task: TaskInfo) -> None:
         try:
             await self._api.call(build_launch_call(container_id, task))
-        except _FAILURES as error:
+        except _CALL_ERRORS as error:
             self._executor.on_launch_failed(container_id, str(error))
             return
 

@@ -100,7 +100,7 @@ class DefaultExecutor:
         """The executor's own container, the parent of all others."""
         self._members: dict[str, _Member] = {}
         """The tasks of all groups, by task id."""
-        self._by_container: dict[str, _Member] = {}
+        self._members_by_container: dict[str, _Member] = {}
         self._shutting_down = False
 
     def subscription(self) -> Call:
@@ -148,32 +148,32 @@ class DefaultExecutor:
         return self._reports.make_unacknowledged_calls()
 
     def on_launched(self, container_id: ContainerID) -> None:
-        member = self._by_container[container_id.value]
+        member = self._members_by_container[container_id.value]
         member.is_launched = True
         self._finish_group_launch(member.group)
 
     def on_launch_failed(self, container_id: ContainerID, problem: str) -> None:
-        member = self._by_container[container_id.value]
+        member = self._members_by_container[container_id.value]
         member.problem = problem
         self._finish_group_launch(member.group)
 
     def on_stop_signal_pending(self, container_id: ContainerID) -> None:
         """Suspend a task's grace period, because the stop signal has not reached its container yet."""
-        self._by_container[container_id.value].life.stop_signal_pending()
+        self._members_by_container[container_id.value].life.stop_signal_pending()
 
     def on_stop_signal_delivered(self, container_id: ContainerID) -> None:
         """Start a task's grace period, now that the stop signal has reached its container."""
-        self._by_container[container_id.value].life.stop_signal_delivered()
+        self._members_by_container[container_id.value].life.stop_signal_delivered()
 
     def on_exited(self, container_id: ContainerID, status: int) -> None:
         """Report that a task's container has exited. `status` is encoded as by waitpid(2)."""
-        member = self._by_container[container_id.value]
+        member = self._members_by_container[container_id.value]
         member.life.on_exited(status)
         self._on_member_ended(member)
 
     def on_lost(self, container_id: ContainerID) -> None:
         """Report that a task's container has exited with an unknown status, as can happen after an agent restart."""
-        member = self._by_container[container_id.value]
+        member = self._members_by_container[container_id.value]
         member.life.on_lost("Command terminated with unknown status")
         self._on_member_ended(member)
 
@@ -190,7 +190,7 @@ class DefaultExecutor:
             )
             group.members.append(member)
             self._members[task.task_id.value] = member
-            self._by_container[container_id.value] = member
+            self._members_by_container[container_id.value] = member
 
         for member in group.members:
             self._effects.launch(member.container_id, member.life.info)

@@ -30,7 +30,7 @@ from mesosctl.runtime.executor.checks.targets import NotTried
 from mesosctl.runtime.executor.command import CommandProgram
 from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.executor.task_life import grace_seconds
-from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE
+from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR_VARIABLE, DOCKER_SETTINGS_VARIABLE
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
@@ -139,7 +139,7 @@ class DockerProgram(CommandProgram):
 async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     """Run a framework's executor in its container, and return its exit status."""
     place = _read_place(environment)
-    info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR].encode())
+    info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR_VARIABLE].encode())
     command = info.command or CommandInfo(shell=False)
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
     variables["MESOS_DIRECTORY"] = place.mapped_sandbox
@@ -152,7 +152,7 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
 
 def _read_place(environment: Mapping[str, str]) -> ContainerPlace:
     """Decode the container settings that the agent has put into the environment."""
-    return msgspec.json.decode(environment[DOCKER_PLACE], type=ContainerPlace)
+    return msgspec.json.decode(environment[DOCKER_SETTINGS_VARIABLE], type=ContainerPlace)
 
 
 def main() -> None:
@@ -161,7 +161,7 @@ def main() -> None:
     The exit status is that of the custom executor, or 0 after a task.
     """
     environment = dict(os.environ)
-    if CUSTOM_EXECUTOR not in environment:
+    if CUSTOM_EXECUTOR_VARIABLE not in environment:
         asyncio.run(_run_command_task(environment))
         return
     try:

@@ -35,8 +35,8 @@ from mesosctl.runtime.process.processes import (
     signal_all,
 )
 from mesosctl.runtime.process.spawn import (
-    DOCKER_PLACE,
-    KIND,
+    DOCKER_SETTINGS_VARIABLE,
+    EXECUTOR_KIND_VARIABLE,
     MAX_MESSAGE_BYTES,
     Exited,
     Spawned,
@@ -48,7 +48,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
-COLLECT_AFTER = 10_000
+GC_THRESHOLD = 10_000
 """The number of new objects after which Python collects garbage.
 
 An executor creates fewer than this before its task runs. A collection would write to memory pages that the forked
@@ -58,12 +58,12 @@ _STILL_RUNNING = (0, 0)
 """The result of `waitpid` for a child that is still running."""
 _KILL_PASSES = 20
 """How often leftover processes are listed and killed. One may fork while the others are being killed."""
-WARM_UP_BEFORE = 4
+WARM_UP_AT_REQUEST = 4
 """The warm-up (see `warm_up`) runs just before the executor with this number is forked.
 
 It only pays off for that many executors or more, and many agents, in tests and on small hosts, run fewer.
 """
-_VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, KIND, DOCKER_PLACE)
+_VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, EXECUTOR_KIND_VARIABLE, DOCKER_SETTINGS_VARIABLE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
 
 They select the fetcher, the default executor and the Docker executor. The command executor does not need `os.environ`,
@@ -97,7 +97,7 @@ def main() -> None:
     with defer_loading_certificates():
         for name in sys.argv[1:]:
             importlib.import_module(name)
-    gc.set_threshold(COLLECT_AFTER)
+    gc.set_threshold(GC_THRESHOLD)
     # Exempt all existing objects from garbage collection, so that their memory stays shared with the children.
     gc.freeze()
 
@@ -152,7 +152,7 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
 
             request = decoder.decode(message)
             request_count += 1
-            if request_count == WARM_UP_BEFORE:
+            if request_count == WARM_UP_AT_REQUEST:
                 warm_up()
                 gc.freeze()
 

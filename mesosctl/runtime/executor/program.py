@@ -13,7 +13,7 @@ from collections.abc import Mapping
 
 from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.command import CommandProgram
-from mesosctl.runtime.process.spawn import DOCKER_PLACE, KIND
+from mesosctl.runtime.process.spawn import DOCKER_SETTINGS_VARIABLE, EXECUTOR_KIND_VARIABLE
 
 
 async def _run(environment: Mapping[str, str]) -> None:
@@ -28,17 +28,17 @@ async def _run(environment: Mapping[str, str]) -> None:
 def main(environment: Mapping[str, str] = os.environ) -> None:
     """Run the executor that `environment` selects, until its tasks have ended.
 
-    The variable `DOCKER_PLACE` selects the Docker executor, and `KIND` the default executor. Both of these read
-    `os.environ`, which must then have the same content as `environment`. Only the command executor uses `environment`
-    itself.
+    The variable `DOCKER_SETTINGS_VARIABLE` selects the Docker executor, and `EXECUTOR_KIND_VARIABLE` the default
+    executor. Both of these read `os.environ`, which must then have the same content as `environment`. Only the command
+    executor uses `environment` itself.
     """
     try:
-        if DOCKER_PLACE in environment:
+        if DOCKER_SETTINGS_VARIABLE in environment:
             # Imported only here, because it loads the client of the Docker engine.
             from mesosctl.runtime.executor import docker
 
             docker.main()
-        elif environment.get(KIND) == "default":
+        elif environment.get(EXECUTOR_KIND_VARIABLE) == "default":
             from mesosctl.runtime.executor import default
 
             default.main()

@@ -74,25 +74,25 @@ class TaskLife:
         self._report = report
         self._has_killing_state = has_killing_state
 
-        self._running = False
+        self._is_running = False
         self._container_status: ContainerStatus | None = None
 
         # When the task was told to stop or, later, when the stop signal reached it. None until it is killed.
-        self._killed_at: float | None = None
+        self._grace_started_at: float | None = None
         self._kill_grace = 0.0
         """The grace period of the latest kill, in seconds."""
         self._is_signal_pending = False
-        self._escalation: Timer | None = None
+        self._sigkill_timer: Timer | None = None
         """The timer that sends SIGKILL at the end of the grace period."""
-        self._completion: Timer | None = None
+        self._completion_timer: Timer | None = None
         """The timer that kills the task when its `max_completion_time` is over."""
         self._overdue = False
         """Whether the task is being killed because it exceeded its `max_completion_time`."""
 
         self._checks: TaskChecks | None = None
-        self._last: TaskStatus
+        self._last_status: TaskStatus
         """The status that was reported last."""
-        self._fatal_result: str | None = None
+        self._fatal_health_failure: str | None = None
         """The last failure of the health check, if the task is being killed because that check failed too often."""
         self._exceeded_grace: float | None = None
         """The grace period in seconds, if the command was still running when it ran out."""
@@ -102,7 +102,7 @@ class TaskLife:
     @property
     def is_killed(self) -> bool:
         """Whether the task was asked to stop. Its command may still be running."""
-        return self._killed_at is not None
+        return self._grace_started_at is not None
 
     @property
     def grace_seconds(self) -> float:
@@ -117,7 +117,7 @@ class TaskLife:
         If the task was killed while it was starting, send SIGTERM instead. `container_status` is added to all statuses
         from now on. `data` and `labels` are added only to this one.
         """
-        self._running = True
+        self._is_running = True
         self._container_status = container_status
         if self.is_killed:
             self._command.signal(signal.SIGTERM)  # the command could not be signalled before
@@ -126,7 +126,7 @@ class TaskLife:
         self._report_state(TaskState.TASK_RUNNING, data=data, labels=labels)
         if self.info.max_completion_time:
             seconds = self.info.max_completion_time.nanoseconds / 1e9
-            self._completion = self._clock.after(seconds, self._kill_overdue_task)
+            self._completion_timer = self._clock.after(seconds, self._kill_overdue_task)
         if self.info.health_check or self.info.check:
             self._checks = self._start_checks()
 
@@ -168,13 +168,13 @@ class TaskLife:
         else:
             state, reason = TaskState.TASK_FINISHED, None
 
-        message = self._fatal_result or message or f"Command {describe_wait_status(status)}"
+        message = self._fatal_health_failure or message or f"Command {describe_wait_status(status)}"
         labels = None
         if self._exceeded_grace:
             message += f"; killed after its grace period of {self._exceeded_grace:g} s"
             labels = Labels((Label(KILLED_AFTER, f"{self._exceeded_grace:g}"),))
 
-        self._report_state(state, message, reason, healthy=False if self._fatal_result else None, labels=labels)
+        self._report_state(state, message, reason, healthy=False if self._fatal_health_failure else None, labels=labels)
 
     def kill(self, grace_seconds: float) -> None:
         """Stop the task with SIGTERM, and with SIGKILL `grace_seconds` later.
@@ -184,16 +184,16 @@ class TaskLife:
         if not self.is_alive:
             return
 
-        if self._killed_at is None:
-            self._killed_at = self._clock.monotonic()
+        if self._grace_started_at is None:
+            self._grace_started_at = self._clock.monotonic()
             self._stop_checks()
             if self._has_killing_state and not self._overdue:
                 self._report_state(TaskState.TASK_KILLING)
-            if self._running:
+            if self._is_running:
                 self._command.signal(signal.SIGTERM)
 
         self._kill_grace = grace_seconds
-        self._schedule_escalation()
+        self._schedule_sigkill()
 
     def stop_signal_pending(self) -> None:
         """Suspend the grace period until `stop_signal_delivered` is called.
@@ -201,25 +201,25 @@ class TaskLife:
         Some executors send SIGTERM through the agent or the Docker engine, which may be unavailable for a while.
         """
         self._is_signal_pending = True
-        self._schedule_escalation()
+        self._schedule_sigkill()
 
     def stop_signal_delivered(self) -> None:
         """Start the grace period, now that SIGTERM has reached the command."""
         self._is_signal_pending = False
-        self._killed_at = self._clock.monotonic()
-        self._schedule_escalation()
+        self._grace_started_at = self._clock.monotonic()
+        self._schedule_sigkill()
 
-    def _schedule_escalation(self) -> None:
+    def _schedule_sigkill(self) -> None:
         """Cancel the timer for SIGKILL, and set a new one unless the SIGTERM is still waiting to be delivered."""
-        if self._escalation:
-            self._escalation.cancel()
-        if self.is_alive and self._killed_at is not None and not self._is_signal_pending:
-            seconds_left = self._killed_at + self._kill_grace - self._clock.monotonic()
-            self._escalation = self._clock.after(max(0.0, seconds_left), self._escalate)
+        if self._sigkill_timer:
+            self._sigkill_timer.cancel()
+        if self.is_alive and self._grace_started_at is not None and not self._is_signal_pending:
+            seconds_left = self._grace_started_at + self._kill_grace - self._clock.monotonic()
+            self._sigkill_timer = self._clock.after(max(0.0, seconds_left), self._send_sigkill)
 
-    def _escalate(self) -> None:
+    def _send_sigkill(self) -> None:
         """Send SIGKILL, because the grace period is over."""
-        if self._running:
+        if self._is_running:
             self._exceeded_grace = self._kill_grace
         self._command.signal(signal.SIGKILL)
 
@@ -232,14 +232,14 @@ class TaskLife:
 
     def agent_found(self) -> None:
         """Resume the checks after the executor has reconnected to the agent."""
-        if self._checks and self._running and not self.is_killed:
+        if self._checks and self._is_running and not self.is_killed:
             self._checks.resume()
 
     def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
         """Report a result of the health check, and kill the task if the check has failed too often."""
         self._report_check_result(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy, message=cause)
         if must_kill:
-            self._fatal_result = cause
+            self._fatal_health_failure = cause
             self.kill(self.grace_seconds)
 
     def check_changed(self, status: CheckStatusInfo) -> None:
@@ -247,9 +247,9 @@ class TaskLife:
 
     def _mark_ended(self) -> None:
         """Record that the command is gone, and stop the checks and timers."""
-        self.is_alive = self._running = False
+        self.is_alive = self._is_running = False
         self._stop_checks()
-        for timer in (self._escalation, self._completion):
+        for timer in (self._sigkill_timer, self._completion_timer):
             if timer:
                 timer.cancel()
 
@@ -286,7 +286,7 @@ class TaskLife:
             check_status = make_empty_check_status(self.info.check)
 
         self.state = state
-        self._last = TaskStatus(
+        self._last_status = TaskStatus(
             task_id=self.info.task_id,
             state=state,
             message=message,
@@ -298,14 +298,14 @@ class TaskLife:
             data=data,
             labels=labels,
         )
-        self._report(self._last)
+        self._report(self._last_status)
 
     def _report_check_result(
         self, reason: TaskStatus.Reason, **changed_fields: bool | str | CheckStatusInfo | None
     ) -> None:
         """Report the last status again with the new result of a check, so that it keeps the results of other checks."""
-        self._last = replace(self._last, reason=reason, **changed_fields)
-        self._report(self._last)
+        self._last_status = replace(self._last_status, reason=reason, **changed_fields)
+        self._report(self._last_status)
 
 
 def grace_seconds(policy: KillPolicy | None) -> float:
@@ -343,9 +343,9 @@ class Reports:
         self._send = send
         self._unacknowledged: dict[bytes, Call.Update] = {}
         """The updates that the agent has not acknowledged yet, by their UUIDs."""
-        self._repeated: frozenset[bytes] = frozenset()
+        self._uuids_in_subscription: frozenset[bytes] = frozenset()
         """The UUIDs of the updates that the latest SUBSCRIBE call contained."""
-        self._known: set[str] = set()
+        self._acknowledged_task_ids: set[str] = set()
         """The ids of the tasks for which the agent has acknowledged at least one status."""
 
     @property
@@ -362,7 +362,7 @@ class Reports:
         self._send(self._make_call(Call.Type.UPDATE, update=update))
 
     def on_acknowledged(self, task_id: str, status_uuid: bytes) -> None:
-        self._known.add(task_id)
+        self._acknowledged_task_ids.add(task_id)
         self._unacknowledged.pop(status_uuid, None)
 
     def make_unacknowledged_calls(self) -> list[Call]:
@@ -375,8 +375,8 @@ class Reports:
         `tasks` are all tasks that this executor has received. The call lists those of which no status has been
         acknowledged, and contains all unacknowledged updates.
         """
-        unacknowledged_tasks = tuple(task for task in tasks if task.task_id.value not in self._known)
-        self._repeated = frozenset(self._unacknowledged)
+        unacknowledged_tasks = tuple(task for task in tasks if task.task_id.value not in self._acknowledged_task_ids)
+        self._uuids_in_subscription = frozenset(self._unacknowledged)
         subscribe = Call.Subscribe(unacknowledged_tasks, tuple(self._unacknowledged.values()))
         return self._make_call(Call.Type.SUBSCRIBE, subscribe=subscribe)
 
@@ -386,7 +386,7 @@ class Reports:
         They may have reached the agent before it had accepted the subscription.
         """
         for status_uuid, update in self._unacknowledged.items():
-            if status_uuid not in self._repeated:
+            if status_uuid not in self._uuids_in_subscription:
                 self._send(self._make_call(Call.Type.UPDATE, update=update))
 
     def _make_call(

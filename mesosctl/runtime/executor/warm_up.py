@@ -23,7 +23,7 @@ from mesosctl.runtime.protocol.executor import Call, Event
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
 
-TIMES = 10
+EXECUTOR_COUNT = 10
 """How many executors are run. Python 3.11 optimizes a function after eight calls."""
 _TIMEOUT_SECONDS = 5.0
 _ENVIRONMENT = {
@@ -45,7 +45,7 @@ def warm_up() -> None:
     Errors are ignored: without the warm-up, each forked executor optimizes the code by itself.
     """
     with suppress(Exception):
-        for _ in range(TIMES):
+        for _ in range(EXECUTOR_COUNT):
             asyncio.run(run_one_executor())
 
 

@@ -22,7 +22,7 @@ from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_credentials import without_url_credentials
 
-_LOADED_LATE = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
+_MODULES_TO_PRELOAD = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
 """Modules that the standard library imports only on demand. They are loaded in advance, because the task's user may not
 be allowed to read them.
 """
@@ -74,7 +74,7 @@ def main(environment: Mapping[str, str]) -> None:
     Exits with status 1 if something could not be fetched. The last line on standard error then says why.
     """
     plan = msgspec.json.decode(environment[PLAN], type=Plan)
-    for module in _LOADED_LATE:
+    for module in _MODULES_TO_PRELOAD:
         importlib.import_module(module)
 
     try:

@@ -17,7 +17,7 @@ from typing import IO
 from mesosctl.runtime.fetcher.plan import FetchError
 
 _MAX_LINKS_FOLLOWED = 40
-_OUTPUTS = ("stdout", "stderr")
+_LOG_FILES = ("stdout", "stderr")
 """The task's log files. The agent opens them after the fetch, so they must not become links or directories."""
 
 
@@ -30,7 +30,7 @@ class SandboxTree:
 
     def __init__(self, root: str) -> None:
         self._root = root
-        self._links: set[str] = set()
+        self._own_links: set[str] = set()
         """The symbolic links that this object has created. Any other link is a volume, which the agent has linked into
         the sandbox.
         """
@@ -38,7 +38,7 @@ class SandboxTree:
         """The mode and time of each directory. `finish` sets them last, because a later file may belong in a read-only
         directory.
         """
-        self._parents: dict[str, str] = {}
+        self._resolved_parents: dict[str, str] = {}
         """A cache from the names of directories to their resolved paths. It is cleared when a link is created or
         removed.
         """
@@ -101,8 +101,8 @@ class SandboxTree:
                 os.chmod(path, mode)
 
     def _record_link(self, path: str) -> None:
-        self._links.add(path)
-        self._parents.clear()
+        self._own_links.add(path)
+        self._resolved_parents.clear()
 
     def _prepare_path(self, name: str, *, is_file: bool = True, into_volumes: bool = False) -> str:
         """Validate the name of an entry, create the directories above it, and return its path."""
@@ -112,15 +112,15 @@ class SandboxTree:
 
         base_name = parts.pop()
         parent_name = "/".join(parts)
-        parent = self._parents.get(parent_name)
+        parent = self._resolved_parents.get(parent_name)
         if parent is None:
             parent = self._resolve_directory(parts, name, into_volumes=into_volumes)
             os.makedirs(parent, exist_ok=True)
             # A path into a volume is not cached, because entries without `into_volumes` must not use it.
             if not into_volumes:
-                self._parents[parent_name] = parent
+                self._resolved_parents[parent_name] = parent
 
-        if parent == self._root and base_name in _OUTPUTS and not is_file:
+        if parent == self._root and base_name in _LOG_FILES and not is_file:
             raise FetchError(f"'{name}' would replace the task's output")
         return os.path.join(parent, base_name)
 
@@ -145,7 +145,7 @@ class SandboxTree:
                 resolved.pop()
             elif not os.path.islink(path):
                 resolved.append(part)
-            elif into_volumes and path not in self._links and ".." not in remaining_parts:
+            elif into_volumes and path not in self._own_links and ".." not in remaining_parts:
                 # The fetcher did not create this link, so it is a volume.
                 return os.path.join(path, *remaining_parts[::-1])
             else:
@@ -169,7 +169,7 @@ class SandboxTree:
         except FileNotFoundError:
             return
 
-        if stat.S_ISLNK(mode) and path not in self._links:
+        if stat.S_ISLNK(mode) and path not in self._own_links:
             raise FetchError(f"'{name}' would replace a volume")
         if stat.S_ISDIR(mode):
             os.rmdir(path)
@@ -177,9 +177,9 @@ class SandboxTree:
             os.unlink(path)
 
         self._directories.pop(path, None)
-        self._links.discard(path)
+        self._own_links.discard(path)
         if not stat.S_ISREG(mode):
-            self._parents.clear()
+            self._resolved_parents.clear()
 
 
 def _make_escape_error(name: str) -> FetchError:

@@ -9,7 +9,7 @@ warnings show. Flags without a default follow as strings, and flags with a defau
 from __future__ import annotations
 
 from mesosctl.runtime.flags.base import harmless, unsupported
-from mesosctl.runtime.flags.mesos import ACCEPTED_BY_BOTH, NO_MODULES
+from mesosctl.runtime.flags.mesos import COMMON_IGNORED_FLAGS, NO_MODULES_REASON
 
 _APPC = "only Docker images are run"
 _CAPABILITIES = "a process on the host has the capabilities of its user; use a Docker container"
@@ -28,8 +28,8 @@ _XFS = "there are no XFS quotas; use the isolator `disk/du`"
 
 IGNORED_FLAGS = {
     # The ignored flags that the master has too.
-    **ACCEPTED_BY_BOTH,
-    **unsupported(NO_MODULES, "secret_resolver", authenticatee="crammd5", authorizer="local"),
+    **COMMON_IGNORED_FLAGS,
+    **unsupported(NO_MODULES_REASON, "secret_resolver", authenticatee="crammd5", authorizer="local"),
     **unsupported(_APPC, appc_simple_discovery_uri_prefix="http://"),
     **unsupported(_CAPABILITIES, "bounding_capabilities", "effective_capabilities"),
     **unsupported(_CNI, "network_cni_config_dir", "network_cni_plugins_dir"),

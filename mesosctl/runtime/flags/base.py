@@ -27,9 +27,9 @@ from mesosctl.runtime.url_credentials import HIDDEN
 
 T = TypeVar("T")
 
-_SECRET = frozenset({"docker_config", "executor_environment_variables"})
+_SECRET_FLAGS = frozenset({"docker_config", "executor_environment_variables"})
 """Flags whose values are never shown."""
-ZK_LOGINS = (
+ZK_LOGINS_HELP = (
     "File with further logins for ZooKeeper, user:password, one per line. Nodes that the program creates belong to "
     "all of its logins, so that the password can be replaced."
 )
@@ -200,7 +200,7 @@ class Flags:
             value = getattr(self, name)
             if value is not None:
                 values[name] = declaration.kind.write(value)
-        return {name: HIDDEN if name in _SECRET else value for name, value in sorted(values.items())}
+        return {name: HIDDEN if name in _SECRET_FLAGS else value for name, value in sorted(values.items())}
 
 
 F = TypeVar("F", bound=Flags)
@@ -249,7 +249,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     return flags(accepted, values, frozenset(given)), warnings
 
 
-_COLUMN = 44
+_HELP_COLUMN = 44
 """The column in which the help texts begin."""
 _LINE_WIDTH = 110
 
@@ -274,10 +274,10 @@ def _format_help_lines(declaration: Declaration, style: Style) -> Iterator[str]:
     if declaration.default is not None:
         note = f" (default: {declaration.default})"
 
-    first_line, *other_lines = textwrap.wrap(declaration.help + note, _LINE_WIDTH - _COLUMN)
-    if len(name) < _COLUMN:
-        yield f"{name:<{_COLUMN}}{first_line}"
+    first_line, *other_lines = textwrap.wrap(declaration.help + note, _LINE_WIDTH - _HELP_COLUMN)
+    if len(name) < _HELP_COLUMN:
+        yield f"{name:<{_HELP_COLUMN}}{first_line}"
     else:
         yield name
-        yield " " * _COLUMN + first_line
-    yield from (" " * _COLUMN + line for line in other_lines)
+        yield " " * _HELP_COLUMN + first_line
+    yield from (" " * _HELP_COLUMN + line for line in other_lines)

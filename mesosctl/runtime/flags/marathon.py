@@ -15,7 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 from mesosctl.runtime.flags.base import (
-    ZK_LOGINS,
+    ZK_LOGINS_HELP,
     Declaration,
     FlagError,
     Flags,
@@ -31,12 +31,12 @@ from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
 ENVIRONMENT_PREFIX = "MARATHON_"
-_FOREIGN_PREFIX = "MARATHON_APP_"
+_APP_VARIABLE_PREFIX = "MARATHON_APP_"
 """Variables with this prefix are ignored.
 
 Marathon sets them for every app that it starts, and this process may itself be an app of another Marathon.
 """
-_DISABLE = "disable_"
+_DISABLE_PREFIX = "disable_"
 
 
 class MarathonStyle:
@@ -62,7 +62,7 @@ class MarathonStyle:
         return f"Required flag '{name}' is not given"
 
     def format_switch(self, name: str) -> str:
-        return f"--{name}, --{_DISABLE}{name}"
+        return f"--{name}, --{_DISABLE_PREFIX}{name}"
 
 
 def _parse_environment(
@@ -73,7 +73,7 @@ def _parse_environment(
     by_lowercase_name = {name.lower(): declaration for name, declaration in declared.items()}
 
     for variable, text in sorted(environment.items()):
-        if not variable.startswith(ENVIRONMENT_PREFIX) or variable.startswith(_FOREIGN_PREFIX):
+        if not variable.startswith(ENVIRONMENT_PREFIX) or variable.startswith(_APP_VARIABLE_PREFIX):
             continue
 
         name, value = _look_up_flag(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
@@ -122,7 +122,7 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin
     """
     if written_name in declared:
         return declared[written_name].name, None
-    name = written_name.removeprefix(_DISABLE)
+    name = written_name.removeprefix(_DISABLE_PREFIX)
     if name != written_name and name in declared and declared[name].kind.is_switch:
         return declared[name].name, "false"
     raise FlagError(f"Unknown flag '{written_name}' ({origin})")
@@ -131,7 +131,7 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin
 # The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that no user
 # will miss, and `unsupported` flags that ask for something that this server does not do. Both take the reason first,
 # then the names of flags without a default, and then the other flags as `name="default"`.
-_ACCEPTED = {
+_IGNORED_FLAGS = {
     **harmless(
         "it tunes threads, queues, caches or internal time limits of Marathon on the JVM",
         *("app_info_module_execution_context_size", "default_info_service_execution_context_size"),
@@ -231,7 +231,7 @@ _ACCEPTED = {
     **unsupported("the bridge network is always called mesos-bridge", mesos_bridge_name="mesos-bridge"),
     **unsupported("all groups use --mesos_role; run one Marathon for each role", new_group_enforce_role="off"),
 }
-_FEATURES = {
+_IGNORED_FEATURES = {
     **harmless("labels of ports are always passed on to Mesos", "vips"),
     **harmless("--secret_keys turns secrets on", "secrets"),
     **unsupported("definitions with external volumes are refused", "external_volumes"),
@@ -247,8 +247,8 @@ class MarathonFlags(Flags):
     """
 
     STYLE = MarathonStyle()
-    ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _ACCEPTED
-    ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {"enable_features": _FEATURES}
+    ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _IGNORED_FLAGS
+    ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {"enable_features": _IGNORED_FEATURES}
     ACCEPTED_SWITCHES = frozenset(
         (
             *("feature_akka_http_service_backend", "http_compression", "internal_version_caching", "store_cache"),
@@ -366,7 +366,7 @@ class MarathonFlags(Flags):
         "zk://localhost:2181/marathon",
         "ZooKeeper for state and election, or a file with its URL; or file:///directory for the state of one Marathon.",
     )
-    zk_logins: str | None = optional(PATH, ZK_LOGINS)
+    zk_logins: str | None = optional(PATH, ZK_LOGINS_HELP)
     zk_max_node_size: int = flag(
         INTEGER, "1024000", "Maximum size of an app in ZooKeeper, in bytes; keep it below the servers' jute.maxbuffer."
     )

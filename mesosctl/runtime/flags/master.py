@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from mesosctl.runtime.authorization import Acls
-from mesosctl.runtime.flags.base import ZK_LOGINS, IgnoredFlag, flag, harmless, optional, unsupported
+from mesosctl.runtime.flags.base import ZK_LOGINS_HELP, IgnoredFlag, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import (
     ACLS,
     DOMAIN,
@@ -25,7 +25,7 @@ from mesosctl.runtime.flags.kinds import (
     ZOOKEEPER,
     limits_of,
 )
-from mesosctl.runtime.flags.mesos import ACCEPTED_BY_BOTH, NO_MODULES, MesosFlags
+from mesosctl.runtime.flags.mesos import COMMON_IGNORED_FLAGS, NO_MODULES_REASON, MesosFlags
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.master_limits import MASTER_LIMITS
@@ -33,10 +33,10 @@ from mesosctl.shared.master_limits import MASTER_LIMITS
 # The flags of Apache's master that are accepted but have no effect here. `harmless` declares flags that no user will
 # miss, and `unsupported` flags that ask for something that this master does not do. Both take the reason first, then
 # the names of flags without a default, and then the other flags as `name="default"`.
-_ACCEPTED = {
-    **ACCEPTED_BY_BOTH,
+_IGNORED_FLAGS = {
+    **COMMON_IGNORED_FLAGS,
     **unsupported(
-        NO_MODULES,
+        NO_MODULES_REASON,
         "master_contender",
         "modules",
         allocator="hierarchical",
@@ -63,7 +63,7 @@ class MasterFlags(MesosFlags):
     is None unless it is given.
     """
 
-    ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _ACCEPTED
+    ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _IGNORED_FLAGS
     OLDER: ClassVar[Mapping[str, str]] = {
         "authenticate": "authenticate_frameworks",
         "authenticate_http": "authenticate_http_readwrite",
@@ -176,6 +176,6 @@ class MasterFlags(MesosFlags):
     zk: str | None = optional(
         ZOOKEEPER, "ZooKeeper for the election of the master: zk://user:password@host:port,host:port/path"
     )
-    zk_logins: str | None = optional(PATH, ZK_LOGINS)
+    zk_logins: str | None = optional(PATH, ZK_LOGINS_HELP)
     zk_protect_root: bool | None = optional(SWITCH, "Lets only the login of --zk create top-level nodes in ZooKeeper.")
     zk_session_timeout: float = flag(DURATION, "10secs", "How long a master may be silent before another is elected.")

@@ -17,9 +17,9 @@ from mesosctl.runtime.server_address import ServerAddress, resolve_server_addres
 
 ENVIRONMENT_PREFIX = "MESOS_"
 
-NO_MODULES = "modules are libraries for Apache Mesos, and are not loaded"
-ACCEPTED_BY_BOTH = {
-    **unsupported(NO_MODULES, "hooks", "master_detector", "modules_dir"),
+NO_MODULES_REASON = "modules are libraries for Apache Mesos, and are not loaded"
+COMMON_IGNORED_FLAGS = {
+    **unsupported(NO_MODULES_REASON, "hooks", "master_detector", "modules_dir"),
     **unsupported("no endpoint is disabled; restrict endpoints with authentication and `acls`", "firewall_rules"),
     **unsupported("the command is not run; set `ip`", "ip_discovery_command"),
     **harmless("the web pages show the log in `log_dir`", "external_log_file"),

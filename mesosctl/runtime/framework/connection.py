@@ -50,15 +50,15 @@ class MasterConnection:
 
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
         """Create the HTTP session. `tls` holds the client's TLS settings, or is None if TLS is not configured."""
-        self._tls = TlsChoice(tls)
+        self._tls_choice = TlsChoice(tls)
         """Chooses between HTTPS and plain HTTP for each master."""
-        self._has_unprotected_secret = credential is not None and tls is None
+        self._has_credential_without_tls = credential is not None and tls is None
         self._has_warned = False
 
         self._media_type = media_type
         self._stream: tuple[URL, Client | None, str] | None = None
         """The URL, the TLS settings and the stream id of the current subscription, if there is one."""
-        self._waiting: set[asyncio.Timeout] = set()
+        self._call_timeouts: set[asyncio.Timeout] = set()
         """The timeout of each call that has not been answered yet."""
 
         headers = {hdrs.CONTENT_TYPE: media_type.value, hdrs.ACCEPT: media_type.value}
@@ -128,14 +128,14 @@ class MasterConnection:
         body = encode(call, self._media_type)
 
         timeout = asyncio.timeout(CALL_SECONDS)
-        self._waiting.add(timeout)
+        self._call_timeouts.add(timeout)
         try:
             async with timeout, await self._post(url, tls, body, headers) as response:
                 await _raise_unless_accepted(response)
         except TimeoutError as error:
             raise LostError(f"{url.authority} is not responding") from error
         finally:
-            self._waiting.discard(timeout)
+            self._call_timeouts.discard(timeout)
 
     async def _choose_tls(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
@@ -143,8 +143,8 @@ class MasterConnection:
         A scheduler that has a credential but no TLS settings uses HTTPS without verification where the master offers
         it, and logs a warning once. Its secret is sent in clear text only to a master that accepts nothing else.
         """
-        if not self._has_unprotected_secret:
-            return await self._tls.choose_settings(host, port)
+        if not self._has_credential_without_tls:
+            return await self._tls_choice.choose_settings(host, port)
 
         if not await offers_tls(host, port):
             if await accepts_plain(host, port):
@@ -174,12 +174,12 @@ class MasterConnection:
         except aiohttp.ClientError:
             # The request may have failed because HTTP was sent to an HTTPS port, or the reverse. So probe the master
             # before the next connection.
-            self._tls.record_failure()
+            self._tls_choice.record_failure()
             raise
 
     def give_up(self) -> None:
         """Make all unanswered calls fail at once, so that a hanging master does not delay calls to the next one."""
-        for timeout in self._waiting:
+        for timeout in self._call_timeouts:
             if not timeout.expired():
                 timeout.reschedule(0)
 

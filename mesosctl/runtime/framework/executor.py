@@ -56,34 +56,34 @@ class Executor:
         Raises KeyError or ValueError if the environment was not set up by an agent.
         """
         self._link = AgentLink(environment)
-        self._reports = Reports(self._link.identity, LoopClock(), self._link.send)
+        self._status_updates = Reports(self._link.identity, LoopClock(), self._link.send)
         """Sends the status updates, and keeps each until the agent has acknowledged it."""
-        self._tasks: dict[str, TaskInfo] = {}
+        self._unacknowledged_tasks: dict[str, TaskInfo] = {}
         """The tasks of which no status has been acknowledged yet, by id. Every SUBSCRIBE call lists them."""
         self._events: deque[Received] = deque()
         self._arrived = asyncio.Event()
         """Set when an event or an acknowledgement has arrived."""
-        self._over = False
+        self._shutdown_queued = False
         """Whether `Shutdown` has been queued. No event follows it."""
-        self._serving: asyncio.Task[None] | None = None
+        self._link_task: asyncio.Task[None] | None = None
 
     async def __aenter__(self) -> Self:
-        self._serving = asyncio.create_task(self._link.serve(self))
+        self._link_task = asyncio.create_task(self._link.serve(self))
         return self
 
     async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         if error_type is None:
             await self._wait_for_acknowledgements()
         self._link.stop()
-        if self._serving:
-            await self._serving
+        if self._link_task:
+            await self._link_task
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Received:
         while not self._events:
-            if self._over:
+            if self._shutdown_queued:
                 raise StopAsyncIteration
             self._arrived.clear()
             await self._arrived.wait()
@@ -91,7 +91,7 @@ class Executor:
 
     def update(self, status: TaskStatus) -> None:
         """Send a status to the scheduler. `executor_id`, `source`, `timestamp` and `uuid` are filled in."""
-        self._reports.report(msgspec.structs.replace(status, source=TaskStatus.Source.SOURCE_EXECUTOR))
+        self._status_updates.report(msgspec.structs.replace(status, source=TaskStatus.Source.SOURCE_EXECUTOR))
 
     def message(self, data: bytes) -> None:
         """Send bytes to the scheduler. They may get lost."""
@@ -104,26 +104,28 @@ class Executor:
 
     def subscription(self) -> Call:
         """Return the SUBSCRIBE call for a new connection to the agent."""
-        return self._reports.make_subscribe_call(self._tasks.values())
+        return self._status_updates.make_subscribe_call(self._unacknowledged_tasks.values())
 
     def event(self, event: Event) -> None:
         """Handle an event from the agent, and queue it for the user's code if it concerns that code."""
         match event.type:
             case Event.Type.LAUNCH if event.launch:
-                self._tasks[event.launch.task.task_id.value] = event.launch.task
+                self._unacknowledged_tasks[event.launch.task.task_id.value] = event.launch.task
                 self._queue_event(event.launch)
             case Event.Type.LAUNCH_GROUP if event.launch_group:
-                self._tasks.update((task.task_id.value, task) for task in event.launch_group.task_group.tasks)
+                self._unacknowledged_tasks.update(
+                    (task.task_id.value, task) for task in event.launch_group.task_group.tasks
+                )
                 self._queue_event(event.launch_group)
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
-                self._tasks.pop(event.acknowledged.task_id.value, None)
-                self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
+                self._unacknowledged_tasks.pop(event.acknowledged.task_id.value, None)
+                self._status_updates.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 self._arrived.set()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
                 self.abandoned()
             case _:
                 if event.subscribed:
-                    self._reports.on_subscribed()
+                    self._status_updates.on_subscribed()
                 if payload := event.subscribed or event.kill or event.message:
                     self._queue_event(payload)
 
@@ -132,12 +134,12 @@ class Executor:
 
     def abandoned(self) -> None:
         """Queue the final `Shutdown` event, because the agent has asked for a shutdown or is gone for good."""
-        if not self._over:
+        if not self._shutdown_queued:
             self._queue_event(Shutdown(self._link.shutdown_grace_seconds))
-            self._over = True
+            self._shutdown_queued = True
 
     def _queue_event(self, event: Received) -> None:
-        if not self._over:
+        if not self._shutdown_queued:
             self._events.append(event)
             self._arrived.set()
 
@@ -145,7 +147,7 @@ class Executor:
         """Wait until the agent has acknowledged all statuses, but at most `ACKNOWLEDGE_SECONDS`."""
         try:
             async with asyncio.timeout(ACKNOWLEDGE_SECONDS):
-                while self._reports.waiting:
+                while self._status_updates.waiting:
                     self._arrived.clear()
                     await self._arrived.wait()
         except TimeoutError:

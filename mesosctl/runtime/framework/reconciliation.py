@@ -29,7 +29,7 @@ class Reconciliation:
         self._ask = ask
         self._tasks: dict[TaskID, AgentID | None] = {}
         self._connected = False
-        self._seconds = FIRST_SECONDS
+        self._interval_seconds = FIRST_SECONDS
         self._timer: Timer | None = None
 
     @property
@@ -59,7 +59,7 @@ class Reconciliation:
     def _restart(self) -> None:
         """Go back to the shortest interval, and ask at once if a master is connected."""
         self._cancel_timer()
-        self._seconds = FIRST_SECONDS
+        self._interval_seconds = FIRST_SECONDS
         if self._connected:
             self._ask_again()
 
@@ -67,8 +67,8 @@ class Reconciliation:
         if not self._tasks:
             # A RECONCILE call without tasks would ask about all tasks.
             return
-        self._timer = self._clock.after(self._seconds, self._ask_again)
-        self._seconds = min(self._seconds * 2, MAX_SECONDS)
+        self._timer = self._clock.after(self._interval_seconds, self._ask_again)
+        self._interval_seconds = min(self._interval_seconds * 2, MAX_SECONDS)
         self._ask(tuple(Asked(task_id, agent_id) for task_id, agent_id in self._tasks.items()))
 
     def _cancel_timer(self) -> None:

@@ -95,7 +95,7 @@ class Scheduler:
         self._credential = credential
         self._tls = Client(tls, by_address=False) if isinstance(tls, ssl.SSLContext) else tls
         self._media_type = media_type
-        self._acknowledges = acknowledge
+        self._acknowledges_automatically = acknowledge
         self._guard = guard
 
         self._session = Session(info, LoopClock(), self)
@@ -106,20 +106,20 @@ class Scheduler:
         self._leader_changed = asyncio.Event()
         self._stream: asyncio.Task[None] | None = None
         """The asyncio task that reads the event stream of the current subscription."""
-        self._reason = ""
+        self._reconnect_reason = ""
         """Why `reconnect` cancelled the current stream, if it did."""
 
-        self._work: set[asyncio.Task[None]] = set()
+        self._background_tasks: set[asyncio.Task[None]] = set()
         """All background tasks, which are cancelled on exit."""
         self._events: deque[tuple[int, Received]] = deque()
         """The events that have not been yielded yet, each with the value of `_generation` at its arrival."""
-        self._subscriptions = 0
+        self._generation = 0
         """A counter that changes whenever a subscription begins or ends, so that outdated offers can be recognized."""
         self._arrived = asyncio.Event()
 
-        self._end: Exception | None = None
+        self._final_exception: Exception | None = None
         """The exception that the iteration raises once the queued events have been yielded."""
-        self._leaving = False
+        self._tearing_down = False
         """Whether a TEARDOWN call is under way or was accepted."""
         self._unacknowledged: TaskStatus | None = None
         """The status update that was yielded last, if it still has to be acknowledged."""
@@ -152,10 +152,10 @@ class Scheduler:
     async def __aexit__(self, error_type: type[BaseException] | None, *_: object) -> None:
         if error_type is None:
             await self._acknowledge_last()
-        for task in self._work:
+        for task in self._background_tasks:
             task.cancel()
-        if self._work:
-            await asyncio.wait(self._work)
+        if self._background_tasks:
+            await asyncio.wait(self._background_tasks)
         self._session.disconnected()
         await self._connection.__aexit__()
 
@@ -170,15 +170,15 @@ class Scheduler:
         while True:
             while self._events:
                 generation, event = self._events.popleft()
-                if generation != self._subscriptions and isinstance(event, Event.Offers | Event.InverseOffers):
+                if generation != self._generation and isinstance(event, Event.Offers | Event.InverseOffers):
                     # Offers are valid only within the subscription that received them.
                     continue
-                if isinstance(event, Event.Update) and self._acknowledges and event.status.uuid:
+                if isinstance(event, Event.Update) and self._acknowledges_automatically and event.status.uuid:
                     self._unacknowledged = event.status
                 return event
 
-            if self._end:
-                raise self._end
+            if self._final_exception:
+                raise self._final_exception
             self._arrived.clear()
             await self._arrived.wait()
 
@@ -276,9 +276,9 @@ class Scheduler:
         If a master accepts this call, the iteration over events ends.
         """
         await self._acknowledge_last()
-        self._leaving = True
+        self._tearing_down = True
         was_accepted = await self.call(Call(type=_Type.TEARDOWN))
-        self._leaving = was_accepted
+        self._tearing_down = was_accepted
         if was_accepted:
             self._events.clear()
             self._end_iteration(StopAsyncIteration())
@@ -299,7 +299,7 @@ class Scheduler:
     def reconnect(self, reason: str) -> None:
         """Close the current subscription, so that the scheduler subscribes again. `reason` is logged and reported."""
         if self._stream and not self._stream.done():
-            self._reason = reason
+            self._reconnect_reason = reason
             self._stream.cancel()
 
     # The connection.
@@ -313,14 +313,14 @@ class Scheduler:
 
     async def _stay_subscribed(self) -> None:
         """Subscribe to the leading master, and do so again whenever the subscription ends."""
-        while self._end is None:
+        while self._final_exception is None:
             self._leader_changed.clear()
             if self._leader is None:
                 await self._leader_changed.wait()
                 continue
 
-            self._subscriptions += 1
-            self._reason = ""
+            self._generation += 1
+            self._reconnect_reason = ""
             self._stream = self._spawn(self._subscribe(self._leader))
             await asyncio.wait({self._stream})
             self._handle_stream_end(self._stream)
@@ -386,8 +386,8 @@ class Scheduler:
         if error and not isinstance(error, _TRANSIENT_ERRORS):
             raise error
 
-        reason = self._reason or (_describe_error(error) if error else "The master closed the connection")
-        if self._leaving:
+        reason = self._reconnect_reason or (_describe_error(error) if error else "The master closed the connection")
+        if self._tearing_down:
             # A master closes the stream before it answers a TEARDOWN call. Return here, because `give_up` below would
             # make that unanswered call fail.
             return
@@ -395,11 +395,11 @@ class Scheduler:
         self._connection.give_up()
         log.warning("Lost the master: %s", reason)
         if was_subscribed:
-            self._subscriptions += 1
+            self._generation += 1
             self._queue_event(Disconnected(reason))
 
     def _queue_event(self, event: Received) -> None:
-        self._events.append((self._subscriptions, event))
+        self._events.append((self._generation, event))
         self._arrived.set()
 
     async def _acknowledge_last(self) -> None:
@@ -410,13 +410,13 @@ class Scheduler:
 
     def _end_iteration(self, end: Exception) -> None:
         """Make the iteration raise `end` once the queued events have been yielded."""
-        self._end = self._end or end
+        self._final_exception = self._final_exception or end
         self._arrived.set()
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.get_running_loop().create_task(work)
-        self._work.add(task)
-        task.add_done_callback(self._work.discard)
+        self._background_tasks.add(task)
+        task.add_done_callback(self._background_tasks.discard)
         return task
 
 

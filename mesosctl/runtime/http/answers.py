@@ -19,7 +19,7 @@ from mesosctl.runtime.http.long_bodies import Parts, PartsPayload, compress, len
 
 GZIP_MINIMUM_BYTES = 1024
 """The smallest body that is compressed, as in Apache Mesos."""
-_LONG_BYTES = 2**18
+_LARGE_BODY_BYTES = 2**18
 """From this size on, `long_response` compresses a body in a thread, or writes it in blocks."""
 _GZIP_LEVEL = 1
 """The fastest level of gzip.
@@ -28,7 +28,7 @@ It still shrinks the JSON state of thousands of tasks to a fortieth of its size,
 usual level.
 """
 
-TEXT = "text/plain; charset=utf-8"
+TEXT_CONTENT_TYPE = "text/plain; charset=utf-8"
 
 _json = msgspec.json.Encoder()
 
@@ -58,7 +58,7 @@ def pause_garbage_collection() -> Iterator[None]:
 
 def text_response(status: int, text: str, headers: Mapping[str, str] | None = None) -> web.Response:
     """Return a plain-text response. The text may be empty."""
-    return web.Response(status=status, text=text, headers={hdrs.CONTENT_TYPE: TEXT, **(headers or {})})
+    return web.Response(status=status, text=text, headers={hdrs.CONTENT_TYPE: TEXT_CONTENT_TYPE, **(headers or {})})
 
 
 def empty_response(status: int, headers: Mapping[str, str] | None = None) -> web.Response:
@@ -82,7 +82,7 @@ async def long_response(request: web.Request, body: Parts, content_type: str) ->
 
     A large body is compressed in a thread, or written in blocks, so that the event loop keeps running.
     """
-    if (size := length(body)) < _LONG_BYTES:
+    if (size := length(body)) < _LARGE_BODY_BYTES:
         return body_response(request, b"".join(body), content_type)
     if _accepts_gzip(request):
         return _compressed_response(await asyncio.to_thread(compress, body, _GZIP_LEVEL), content_type)

@@ -32,10 +32,10 @@ WINDOW_SECONDS = 60.0
 """Refusals are counted in windows of this length, to limit how many are logged."""
 REFUSALS_PER_CALLER = 60
 """The most refusals logged per window for one caller, which is an authenticated user or else an address."""
-REFUSALS_OF_STRANGERS = 300
+REFUSALS_OF_ALL_ANONYMOUS = 300
 """The most refusals logged per window for all unauthenticated callers together."""
-_LONGEST_FIELD = 300
-_READS = frozenset({"GET", "HEAD", "OPTIONS"})
+_MAX_FIELD_CHARACTERS = 300
+_READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 
 
 @dataclass
@@ -72,7 +72,7 @@ class AuditLog:
         """The number of refusals logged in the current window, by caller. The key None counts all unauthenticated
         callers.
         """
-        self._left_out = 0
+        self._omitted_count = 0
         """The number of refusals in the current window that were not logged."""
 
     def middleware(self) -> Middleware:
@@ -89,7 +89,7 @@ class AuditLog:
                 address=request.remote,
                 action=request.method,
                 target=request.path,
-                changes=request.method not in _READS,
+                changes=request.method not in _READ_METHODS,
             )
             request[_ATTEMPT] = attempt
 
@@ -136,9 +136,9 @@ class AuditLog:
             asyncio.get_running_loop().call_later(WINDOW_SECONDS, self._end_window)
 
         caller = f"address {address}" if login is None else f"login {login}"
-        too_many_anonymous = login is None and self._refusals[None] >= REFUSALS_OF_STRANGERS
+        too_many_anonymous = login is None and self._refusals[None] >= REFUSALS_OF_ALL_ANONYMOUS
         if too_many_anonymous or self._refusals[caller] >= REFUSALS_PER_CALLER:
-            self._left_out += 1
+            self._omitted_count += 1
             return False
 
         self._refusals[caller] += 1
@@ -148,27 +148,27 @@ class AuditLog:
 
     def _end_window(self) -> None:
         """Log how many refusals were omitted, and reset the counters."""
-        if self._left_out:
-            summary = f"{self._left_out} more refusals in the last minute"
+        if self._omitted_count:
+            summary = f"{self._omitted_count} more refusals in the last minute"
             self._write(login=None, address=None, action="OMITTED", target=summary, result="refused")
         self._refusals.clear()
-        self._left_out = 0
+        self._omitted_count = 0
 
     def _write(self, login: str | None, address: str | None, action: str, target: str, result: AuditResult) -> None:
         line = {
             "time": datetime.now(UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z"),
             "service": self._service,
-            "login": login and login[:_LONGEST_FIELD],
+            "login": login and login[:_MAX_FIELD_CHARACTERS],
             "address": address,
-            "action": action[:_LONGEST_FIELD],
-            "object": target[:_LONGEST_FIELD],
+            "action": action[:_MAX_FIELD_CHARACTERS],
+            "object": target[:_MAX_FIELD_CHARACTERS],
             "result": result,
         }
         # JSON escapes everything except printable ASCII, so a caller cannot forge further lines.
         log.info("audit %s", json.dumps(line))
 
 
-def describe(
+def amend_audit_entry(
     request: web.Request,
     action: str | None = None,
     target: str | None = None,
@@ -188,7 +188,7 @@ def describe(
         attempt.address = address or attempt.address
 
 
-def identify(request: web.Request, login: str, *, proven: bool = True) -> None:
+def set_audit_user(request: web.Request, login: str, *, proven: bool = True) -> None:
     """Record the caller's user name in the audit entry. `proven` is false until the password has been checked."""
     if attempt := request.get(_ATTEMPT):
         attempt.login, attempt.proven = login, proven

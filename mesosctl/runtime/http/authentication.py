@@ -23,12 +23,12 @@ from aiohttp.typedefs import Handler, Middleware
 from mesosctl.runtime.authorization import ANYTHING, Acls, Permit
 from mesosctl.runtime.http import delegation
 from mesosctl.runtime.http.answers import text_response
-from mesosctl.runtime.http.audit import describe, identify
-from mesosctl.runtime.http.connections import trust
+from mesosctl.runtime.http.audit import amend_audit_entry, set_audit_user
+from mesosctl.runtime.http.connections import lift_connection_limits
 from mesosctl.runtime.http.logins import Logins, set_login
 from mesosctl.runtime.http.public import PUBLIC
 from mesosctl.runtime.protocol.basics import Credential
-from mesosctl.runtime.rights import VIEWS, may_use
+from mesosctl.runtime.rights import READ_ONLY_ROUTES, may_use
 from mesosctl.shared.logins import LoginEntry
 
 log = logging.getLogger(__name__)
@@ -51,7 +51,7 @@ _ACCESS_BY_PATH = {
 }
 _EXECUTOR_PATHS = frozenset({"/api/v1/executor", "/api/v1"})
 """The routes that executors may use. The default executor starts its tasks through the operator API."""
-_GET_ENDPOINTS = frozenset(
+_GET_ENDPOINTS_ACL_PATHS = frozenset(
     {"/containers", "/files/debug", "/logging/toggle", "/metrics/snapshot", "/monitor/statistics"}
 )
 """The endpoints that the `get_endpoints` rules of an access control list apply to."""
@@ -94,13 +94,13 @@ def access_of(path: str, program: str) -> Access | None:
         return None
     if path in _ACCESS_BY_PATH:
         return _ACCESS_BY_PATH[path]
-    # `VIEWS` lists the routes that only read, whatever the HTTP method.
-    return Access.READ if _current_path_name(path) in VIEWS else Access.WRITE
+    # `READ_ONLY_ROUTES` lists the routes that only read, whatever the HTTP method.
+    return Access.READ if _remove_legacy_suffix(path) in READ_ONLY_ROUTES else Access.WRITE
 
 
-def _current_path_name(path: str) -> str:
+def _remove_legacy_suffix(path: str) -> str:
     """Return a path without the `.json` of its older name: `/state` for `/state.json`."""
-    return path if path in VIEWS else path.removesuffix(".json")
+    return path if path in READ_ONLY_ROUTES else path.removesuffix(".json")
 
 
 class Authentication:
@@ -150,7 +150,7 @@ class Authentication:
             if access is not Access.WRITE:
                 # Only routes of the realm `readwrite` are audited as changes. The others are public, or only read, or
                 # serve the cluster's own schedulers, executors and agents.
-                describe(request, changes=False)
+                amend_audit_entry(request, changes=False)
 
             caller = None
             if access and access in self.required:
@@ -160,7 +160,7 @@ class Authentication:
                 request[_PRINCIPAL] = caller
             if access and self.required:
                 # The request has passed, so the limits on unauthenticated connections no longer apply to it.
-                trust(request)
+                lift_connection_limits(request)
 
             login = caller.login if caller else None
             permit = Permit(self._acls, caller.name if caller else None, login)
@@ -168,7 +168,7 @@ class Authentication:
 
             # The table of rights lists a route that only reads by its path, and any other as "METHOD path".
             only_reads = route.method in (hdrs.METH_ANY, hdrs.METH_GET, hdrs.METH_HEAD)
-            route_name = _current_path_name(path) if only_reads else f"{route.method} {path}"
+            route_name = _remove_legacy_suffix(path) if only_reads else f"{route.method} {path}"
             if login and not may_use(login, route_name):
                 raise permit.make_refusal(f"use {request.method} {path}")
             self._check_path(path, permit)
@@ -193,7 +193,7 @@ class Authentication:
         if not executor:
             executor = self.by_connection(request)
         if executor:
-            identify(request, executor.name)
+            set_audit_user(request, executor.name)
         return executor
 
     def _read_delegated_login(self, request: web.Request, header: str) -> LoginEntry | None:
@@ -204,7 +204,7 @@ class Authentication:
         if (delegated := delegation.read_delegation(self.delegation_key, token)) is None:
             return None
 
-        describe(request, address=delegated.address)
+        amend_audit_entry(request, address=delegated.address)
         set_login(request, delegated.login)
         return delegated.login
 
@@ -222,7 +222,7 @@ class Authentication:
         """Raise Refusal (403) if the access control lists deny the caller this whole endpoint."""
         path = "/metrics/snapshot" if path == "/metrics/prometheus" else path  # the same in another format
         path = path.removesuffix(".json")  # an older name
-        if path in _GET_ENDPOINTS:
+        if path in _GET_ENDPOINTS_ACL_PATHS:
             permit.require("get_endpoints", [path])
         elif path == "/flags":
             permit.require("view_flags")

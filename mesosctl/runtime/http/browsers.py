@@ -31,22 +31,22 @@ from mesosctl.runtime.protocol.errors import Refusal
 
 log = logging.getLogger(__name__)
 
-SITE = "Sec-Fetch-Site"
-MODE = "Sec-Fetch-Mode"
+SEC_FETCH_SITE = "Sec-Fetch-Site"
+SEC_FETCH_MODE = "Sec-Fetch-Mode"
 FORWARDED_HOST = "X-Forwarded-Host"
 """The `Host` that a proxy received. A page of another site cannot send this header unless CORS allows it."""
-ANY = "*"
-_READS = frozenset({"GET", "HEAD", "OPTIONS"})
-_PROBES = frozenset({"/ping", "/health", "/master/health", "/slave(1)/health"})
+ANY_ORIGIN = "*"
+_READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
+_HEALTH_CHECK_PATHS = frozenset({"/ping", "/health", "/master/health", "/slave(1)/health"})
 """These paths are answered under any host name.
 
 Their responses reveal nothing, and some monitoring tools send `Accept-Language` and so look like browsers.
 """
 _DEFAULT_PORTS = frozenset({"80", "443"})
 _REREAD_SECONDS = 5.0
-_LOOKUP_SECONDS = 2.0
-_LOOKUP_AGAIN_SECONDS = 60.0
-_NULL = "null"
+_LOOKUP_TIMEOUT_SECONDS = 2.0
+_LOOKUP_CACHE_SECONDS = 60.0
+_NULL_ORIGIN = "null"
 """The `Origin` that a sandboxed page sends. Such a page may belong to any site."""
 
 
@@ -75,9 +75,9 @@ def parse_web_origin(text: str) -> WebOrigin:
 
 def is_browser(request: web.Request) -> bool:
     headers = request.headers
-    if hdrs.ORIGIN in headers or SITE in headers:
+    if hdrs.ORIGIN in headers or SEC_FETCH_SITE in headers:
         return True
-    return hdrs.ACCEPT_LANGUAGE in headers and MODE not in headers
+    return hdrs.ACCEPT_LANGUAGE in headers and SEC_FETCH_MODE not in headers
 
 
 def _is_unsafe_read(request: web.Request) -> bool:
@@ -141,9 +141,9 @@ class BrowserCheck:
         `names` are the server's own host names, and `hosts_file` is the value of `--browser_hosts`. Pages from
         `origins` may make any request, and `*` in `origins` stands for all pages.
         """
-        self._own = {parse_web_origin(name).host for name in (socket.gethostname(), *names) if name}
+        self._own_names = {parse_web_origin(name).host for name in (socket.gethostname(), *names) if name}
         self._hosts = BrowserHosts(hosts_file)
-        self._origins = origins
+        self._allowed_origins = origins
         self._lookups: dict[str, asyncio.Task[str]] = {}
         """The recent reverse DNS lookups of this server's own addresses, by address."""
 
@@ -161,13 +161,13 @@ class BrowserCheck:
         A request passes if it comes from a trusted origin. Otherwise it must address this server by one of its real
         names, and must either be harmless or come from one of the server's own pages.
         """
-        if normalize_path(request.path) in _PROBES or not is_browser(request):
+        if normalize_path(request.path) in _HEALTH_CHECK_PATHS or not is_browser(request):
             return
 
         known_hosts = self._hosts.get_origins()
         origin = request.headers.get(hdrs.ORIGIN)
         is_trusted_origin = origin is not None and (
-            origin in self._origins or (origin != _NULL and parse_web_origin(origin) in known_hosts)
+            origin in self._allowed_origins or (origin != _NULL_ORIGIN and parse_web_origin(origin) in known_hosts)
         )
         if is_trusted_origin:
             return
@@ -176,10 +176,10 @@ class BrowserCheck:
         if not (self._is_server_name(host, known_hosts) or host == await self._look_up_own_name(request)):
             raise _make_refusal(f"Browsers may not use this server under the name '{host}'.", host)
 
-        if ANY in self._origins or self._is_harmless(request, known_hosts):
+        if ANY_ORIGIN in self._allowed_origins or self._is_harmless(request, known_hosts):
             return
-        source = parse_web_origin(origin or request.headers.get(hdrs.REFERER) or _NULL)
-        if source.host == _NULL:
+        source = parse_web_origin(origin or request.headers.get(hdrs.REFERER) or _NULL_ORIGIN)
+        if source.host == _NULL_ORIGIN:
             raise Refusal(403, "A web page of unknown origin may not do this.")
         raise _make_refusal(f"Web pages of '{source}' may not do this.", str(source))
 
@@ -189,7 +189,7 @@ class BrowserCheck:
         Any other name may be an attack by DNS rebinding: its owner first serves a page, and then points the name at
         this server. IP addresses and names without a dot are safe, because nobody on the Internet owns them.
         """
-        if "." not in host or host.endswith(".localhost") or host in self._own:
+        if "." not in host or host.endswith(".localhost") or host in self._own_names:
             return True
         try:
             ipaddress.ip_address(host)
@@ -201,13 +201,13 @@ class BrowserCheck:
         """Check whether a request changes nothing, or comes from a page of this server."""
         headers = request.headers
         unsafe_read = _is_unsafe_read(request)
-        if request.method in _READS and not unsafe_read:
+        if request.method in _READ_METHODS and not unsafe_read:
             return True
 
         # Browsers send no Origin with a GET, and old ones send none with a form, so fall back to the Referer.
         source = headers.get(hdrs.ORIGIN, headers.get(hdrs.REFERER))
-        site = headers.get(SITE)
-        if source == _NULL:
+        site = headers.get(SEC_FETCH_SITE)
+        if source == _NULL_ORIGIN:
             return False
         if source is None:
             # "none" means that the user, not a page, started the request, for example by typing its URL.
@@ -235,13 +235,13 @@ class BrowserCheck:
         address = request.transport.get_extra_info("sockname")[0] if request.transport else ""
         if address not in self._lookups:
             self._lookups[address] = asyncio.create_task(_reverse_lookup(address))
-            asyncio.get_running_loop().call_later(_LOOKUP_AGAIN_SECONDS, self._lookups.pop, address, None)
+            asyncio.get_running_loop().call_later(_LOOKUP_CACHE_SECONDS, self._lookups.pop, address, None)
         return await asyncio.shield(self._lookups[address])
 
 
 async def _reverse_lookup(address: str) -> str:
     with suppress(OSError, TimeoutError):
-        async with asyncio.timeout(_LOOKUP_SECONDS):
+        async with asyncio.timeout(_LOOKUP_TIMEOUT_SECONDS):
             name, _ = await asyncio.get_running_loop().getnameinfo((address, 0), socket.NI_NAMEREQD)
             return parse_web_origin(name).host
     return ""

@@ -21,7 +21,7 @@ from mesosctl.runtime.http.answers import (
     pause_garbage_collection,
     text_response,
 )
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.file_endpoints import file_routes
 from mesosctl.runtime.http.log_level import MAX_LEVEL, LogLevel
@@ -31,7 +31,7 @@ from mesosctl.runtime.http.system import system_stats
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.version import describe_version
 
-_LEVELS = frozenset(str(level) for level in range(MAX_LEVEL + 1))
+_VALID_LOG_LEVELS = frozenset(str(level) for level in range(MAX_LEVEL + 1))
 _LONGEST_SECONDS = 2**63 / 1e9
 """The longest duration that Mesos can represent, as it counts nanoseconds in 64 bits."""
 
@@ -86,7 +86,7 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
 
     async def toggle(request: web.Request) -> web.StreamResponse:
         # Only a request with a query sets the level. It is audited as a change, and needs permission.
-        describe(request, changes=bool(request.query))
+        amend_audit_entry(request, changes=bool(request.query))
         if request.query:
             permit_of(request).require("set_log_level")
         return _toggle_log_level(context.log_level, request)
@@ -119,7 +119,7 @@ def _toggle_log_level(log_level: LogLevel, request: web.Request) -> web.Response
         raise Refusal(400, "Expecting 'level=value' in query.\n")
     if duration is None:
         raise Refusal(400, "Expecting 'duration=value' in query.\n")
-    if level not in _LEVELS:
+    if level not in _VALID_LOG_LEVELS:
         raise Refusal(400, f"Invalid level '{level}'.\n")
 
     log_level.set(int(level), _parse_query_duration(duration, "duration"))

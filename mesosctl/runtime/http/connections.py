@@ -35,8 +35,8 @@ GRACE_SECONDS = 5.0
 
 Without this grace period, the agents would be disconnected when they all connect to a new leading master at once.
 """
-_EVICTED_AT_ONCE = 64
-_REPORT_SECONDS = 60.0
+_MAX_EVICTED_AT_ONCE = 64
+_WARNING_INTERVAL_SECONDS = 60.0
 """The minimum interval between two warnings about closed connections."""
 _TRUST: web.RequestKey[Callable[[], None]] = web.RequestKey("trust")
 """The key under which a request stores the function that lifts the limits from its connection."""
@@ -82,7 +82,7 @@ class _AnonymousConnection:
         return request is not None and (request.content.is_eof() or request.content_type == MediaType.RECORDIO)
 
 
-def trust(request: web.Request) -> None:
+def lift_connection_limits(request: web.Request) -> None:
     """Lift the limits from the connection of a request that has passed authentication."""
     if lift := request.get(_TRUST):
         lift()
@@ -107,7 +107,7 @@ class Connections:
         self._other_users_descriptors: set[int] = set()
         """With `owner_only`, the file descriptors of connections that are neither this user's nor root's."""
         self._sweep_timer: asyncio.TimerHandle | None = None
-        self._warned_at = -_REPORT_SECONDS
+        self._warned_at = -_WARNING_INTERVAL_SECONDS
 
     def install(self, app: web.Application) -> None:
         """Add the middlewares and the hook that track an application's requests. Call this before starting the app."""
@@ -195,9 +195,9 @@ class Connections:
         largest_group = max(by_address.values(), key=len)
         if len(largest_group) > self.limits.per_address:
             oldest_beyond_limit = largest_group[: -self.limits.per_address]
-            self._evict(oldest_beyond_limit[:_EVICTED_AT_ONCE])
+            self._evict(oldest_beyond_limit[:_MAX_EVICTED_AT_ONCE])
         else:
-            oldest = [*self._anonymous.values()][:_EVICTED_AT_ONCE]
+            oldest = [*self._anonymous.values()][:_MAX_EVICTED_AT_ONCE]
             self._evict(_select_past_grace(oldest))
         return len(self._anonymous) < self.limits.total
 
@@ -229,7 +229,7 @@ class Connections:
 
     def _evict(self, connections: list[_AnonymousConnection]) -> None:
         """Close connections because there are too many, with a warning at most once a minute."""
-        if connections and time.monotonic() - self._warned_at >= _REPORT_SECONDS:
+        if connections and time.monotonic() - self._warned_at >= _WARNING_INTERVAL_SECONDS:
             self._warned_at = time.monotonic()
             log.warning("Too many connections have not logged in. Closing the oldest, of %s", connections[0].address)
         for connection in connections:

@@ -14,12 +14,12 @@ from mesosctl.runtime.protocol.wire import WireMessage
 
 M = TypeVar("M", bound=WireMessage)
 
-_LONG_BYTES = 2**17
+_LARGE_BODY_BYTES = 2**17
 
 
 async def read_as(message_type: type[M], body: bytes) -> M:
     """Decode `body` as a protobuf message of the given type. Raises DecodeError."""
     await prepare_codec(message_type, MediaType.PROTOBUF)
-    if len(body) < _LONG_BYTES:
+    if len(body) < _LARGE_BODY_BYTES:
         return decode(message_type, body, MediaType.PROTOBUF)
     return await asyncio.to_thread(decode, message_type, body, MediaType.PROTOBUF)

@@ -19,16 +19,16 @@ from aiohttp import hdrs, web
 from aiohttp.abc import AbstractStreamWriter
 
 from mesosctl.runtime.http.answers import json_response
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.numbers import parse_whole_number
 from mesosctl.runtime.protocol.basics import FileInfo
 from mesosctl.runtime.protocol.errors import Refusal
 
-_TYPES = mimetypes.MimeTypes()
+_MIME_TYPES = mimetypes.MimeTypes()
 """Python's built-in MIME types, without any that the host has configured."""
-_PLAIN = re.compile(r"[A-Za-z0-9._-]+")
+_PLAIN_FILENAME = re.compile(r"[A-Za-z0-9._-]+")
 
 
 def file_routes(files: Files) -> list[web.RouteDef]:
@@ -64,7 +64,7 @@ async def _download(files: Files, request: web.Request) -> web.StreamResponse:
     path = _read_path_parameter(request)
     name = Path(path).name
     headers: dict[str, str] = {
-        hdrs.CONTENT_TYPE: _TYPES.guess_type(name)[0] or "application/octet-stream",
+        hdrs.CONTENT_TYPE: _MIME_TYPES.guess_type(name)[0] or "application/octet-stream",
         hdrs.CONTENT_DISPOSITION: f"attachment; {_format_filename_parameter(name)}",
     }
     with ExitStack() as stack:
@@ -88,7 +88,7 @@ class _Download(web.FileResponse):
 
 async def _debug(files: Files, request: web.Request) -> web.StreamResponse:
     """Respond with the mapping from the virtual paths that are served to the paths on the host."""
-    describe(request, changes=False)
+    amend_audit_entry(request, changes=False)
     return json_response(request, files.list_attached())
 
 
@@ -108,7 +108,7 @@ def _format_file_info(info: FileInfo) -> dict[str, object]:
 
 def _format_filename_parameter(name: str) -> str:
     """Return the `filename` parameter of a Content-Disposition header (RFC 6266)."""
-    return f"filename={name}" if _PLAIN.fullmatch(name) else f"filename*=UTF-8''{quote(name, safe='')}"
+    return f"filename={name}" if _PLAIN_FILENAME.fullmatch(name) else f"filename*=UTF-8''{quote(name, safe='')}"
 
 
 def _read_path_parameter(request: web.Request) -> str:
@@ -116,7 +116,7 @@ def _read_path_parameter(request: web.Request) -> str:
     path = request.query.get("path")
     if not path:
         raise Refusal(400, "Expecting 'path=value' in query.\n")
-    describe(request, target=f"{request.path} {path}")
+    amend_audit_entry(request, target=f"{request.path} {path}")
     return path
 
 

@@ -29,7 +29,7 @@ from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 MAX_READ_BYTES = 16 * os.sysconf("SC_PAGE_SIZE")
 """The most bytes of a file in one answer."""
-_NOT_A_FILE = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
+_NOT_A_FILE_ERRNOS = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
 RequiredPermission = tuple[str, str | None]
@@ -60,13 +60,13 @@ class Files:
         that one of these virtual paths requires. `app_at` returns the Marathon app whose sandbox is attached at a
         virtual path, if any.
         """
-        self._attached = attached
-        self._needed = needed
-        self._app_at = app_at
+        self._get_attached = attached
+        self._get_required_permission = needed
+        self._find_app_at = app_at
 
     def list_attached(self) -> dict[str, str]:
         """Return the mapping from virtual paths to paths on the host, sorted."""
-        return dict(sorted(self._attached().items()))
+        return dict(sorted(self._get_attached().items()))
 
     def browse(self, path: str, permit: Permit = ANYTHING) -> list[FileInfo]:
         """Return the entries of a directory, sorted by name, or an empty list for a file.
@@ -107,7 +107,7 @@ class Files:
         try:
             file = open_in_sandbox(base, os.path.relpath(resolved.path, base), os.O_RDONLY)
         except OSError as error:
-            if error.errno in _NOT_A_FILE:
+            if error.errno in _NOT_A_FILE_ERRNOS:
                 raise _make_inaccessible_error(path) from None
             raise Refusal(400, f"Failed to open file at '{path}': {error.strerror}.\n") from None
 
@@ -125,14 +125,14 @@ class Files:
         if "\0" in path:
             raise Refusal(400, "A path cannot contain a NUL byte.\n")
 
-        attached = self._attached()
+        attached = self._get_attached()
         requested = PurePosixPath(path)
         for virtual in (requested, *requested.parents):
             root = attached.get(str(virtual))
             if root is None:
                 continue
 
-            action, acl_object = self._needed(str(virtual))
+            action, acl_object = self._get_required_permission(str(virtual))
             permit.require(action, [acl_object])
 
             suffix = requested.relative_to(virtual)
@@ -149,7 +149,7 @@ class Files:
                 if action != "access_sandboxes":
                     raise permit.make_refusal("read the log of a master or an agent")
                 is_task_log = _TASK_LOG.fullmatch(os.path.basename(real_path))
-                if not (is_task_log or os.path.isdir(real_path) or permit.may_deploy(self._app_at(str(virtual)))):
+                if not (is_task_log or os.path.isdir(real_path) or permit.may_deploy(self._find_app_at(str(virtual)))):
                     raise permit.make_refusal("read files of this sandbox other than stdout and stderr")
 
             if not os.path.lexists(real_path):

@@ -21,8 +21,8 @@ from weakref import WeakValueDictionary
 from aiohttp import hdrs, web
 from msgspec.structs import replace
 
-from mesosctl.runtime.http.audit import identify
-from mesosctl.runtime.http.connections import trust
+from mesosctl.runtime.http.audit import set_audit_user
+from mesosctl.runtime.http.connections import lift_connection_limits
 from mesosctl.runtime.http.credentials import Secrets
 from mesosctl.shared.logins import LoginEntry, is_slow, parse_logins, verify_password
 
@@ -44,8 +44,8 @@ def login_of(request: web.Request) -> LoginEntry | None:
 
 def set_login(request: web.Request, login: LoginEntry) -> None:
     """Record the authenticated sender of a request: for the audit log, the connection limits and `login_of`."""
-    identify(request, login.name)
-    trust(request)
+    set_audit_user(request, login.name)
+    lift_connection_limits(request)
     request[_LOGIN] = login
 
 
@@ -64,13 +64,13 @@ class Logins:
         self._administrators = {name: LoginEntry(name, "admin") for name in self.passwords}
         """The users in `passwords` that the file has never listed."""
 
-        self._listed: dict[str, LoginEntry] = {}
+        self._from_file: dict[str, LoginEntry] = {}
         """The logins in the file, by name."""
-        self._version: tuple[int, ...] | int | None = None
+        self._file_version: tuple[int, ...] | int | None = None
         """The inode, times and size of the file when it was last read, or the errno of that attempt."""
 
-        self._key = os.urandom(32)
-        self._results: dict[bytes, bool] = {}
+        self._cache_hmac_key = os.urandom(32)
+        self._cached_results: dict[bytes, bool] = {}
         """Whether a password matches a slow hash, by an HMAC of both, so that no password is kept in memory."""
         self._hasher = ThreadPoolExecutor(1, "passwords")
         self._hashing_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
@@ -87,7 +87,7 @@ class Logins:
         """Return the login with this name, or None. The file is read again first if it has changed."""
         if problem := self._reload_if_changed():
             log.error("%s. Keeping the previous logins", problem)
-        return self._listed.get(name) or self._administrators.get(name)
+        return self._from_file.get(name) or self._administrators.get(name)
 
     async def authenticate(self, request: web.Request) -> LoginEntry | None:
         """Return the login whose name and password a request carries, or None if they are not valid.
@@ -100,7 +100,7 @@ class Logins:
             # An unknown name is not logged, because it may be a password typed into the wrong field.
             return None
 
-        identify(request, name, proven=False)
+        set_audit_user(request, name, proven=False)
         matched_hash = await self._find_matching_hash(login, password, request.remote or "")
         # The login may have been revoked while its hash was being computed.
         if matched_hash is None or not self._is_current(login, matched_hash):
@@ -138,8 +138,8 @@ class Logins:
         cache_keys: dict[str, bytes] = {}
         for hashed in login.hashes:
             if is_slow(hashed):
-                cache_keys[hashed] = hmac.digest(self._key, hashed.encode() + password_bytes, hashlib.sha256)
-                if self._results.get(cache_keys[hashed]):
+                cache_keys[hashed] = hmac.digest(self._cache_hmac_key, hashed.encode() + password_bytes, hashlib.sha256)
+                if self._cached_results.get(cache_keys[hashed]):
                     return hashed
             elif verify_password(password, hashed):
                 return hashed
@@ -147,25 +147,25 @@ class Logins:
         for hashed, cache_key in cache_keys.items():
             # Client addresses take turns, so a client that guesses passwords delays the others by one hash at most.
             async with self._hashing_locks.setdefault(address, asyncio.Lock()):
-                if cache_key not in self._results:
+                if cache_key not in self._cached_results:
                     loop = asyncio.get_running_loop()
                     self._cache_result(
                         cache_key, await loop.run_in_executor(self._hasher, verify_password, password, hashed)
                     )
-                if self._results[cache_key]:
+                if self._cached_results[cache_key]:
                     return hashed
         return None
 
     def _cache_result(self, key: bytes, matches: bool) -> None:
         """Cache the result of a slow hash. A full cache is first reduced to its most recent successes."""
-        if len(self._results) >= _MAX_CACHED_RESULTS:
-            accepted = [cached_key for cached_key, has_matched in self._results.items() if has_matched]
-            self._results = dict.fromkeys(accepted[-_MAX_CACHED_RESULTS // 2 :], True)
-        self._results[key] = matches
+        if len(self._cached_results) >= _MAX_CACHED_RESULTS:
+            accepted = [cached_key for cached_key, has_matched in self._cached_results.items() if has_matched]
+            self._cached_results = dict.fromkeys(accepted[-_MAX_CACHED_RESULTS // 2 :], True)
+        self._cached_results[key] = matches
 
     def _is_current(self, login: LoginEntry, matched_hash: str) -> bool:
         """Check whether a login still exists with the same rights, and still has the password hash `matched_hash`."""
-        current = self._listed.get(login.name) or self._administrators.get(login.name)
+        current = self._from_file.get(login.name) or self._administrators.get(login.name)
         if current is login:
             return True
         if current is None:
@@ -200,18 +200,18 @@ class Logins:
         if self._path is None:
             return None
 
-        previous = self._version
+        previous = self._file_version
         try:
             status = os.stat(self._path)
-            self._version = status.st_ino, status.st_mtime_ns, status.st_ctime_ns, status.st_size
-            if self._version != previous:
-                self._listed = parse_logins(Path(self._path).read_bytes())
-                for name in self._listed:
+            self._file_version = status.st_ino, status.st_mtime_ns, status.st_ctime_ns, status.st_size
+            if self._file_version != previous:
+                self._from_file = parse_logins(Path(self._path).read_bytes())
+                for name in self._from_file:
                     self._administrators.pop(name, None)
-                log.info("Read %d logins from %s", len(self._listed), self._path)
+                log.info("Read %d logins from %s", len(self._from_file), self._path)
         except OSError as error:
-            self._version = error.errno
-            if self._version != previous:
+            self._file_version = error.errno
+            if self._file_version != previous:
                 return f"Failed to read the logins in '{self._path}': {error.strerror}"
         except ValueError as error:
             return f"Failed to read the logins in '{self._path}': {error}"

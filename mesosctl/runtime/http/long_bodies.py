@@ -16,7 +16,7 @@ from aiohttp.payload import Payload
 Parts = Sequence[bytes]
 
 _BLOCK_BYTES = 2**17
-_GZIP = 16 + zlib.MAX_WBITS
+_GZIP_WBITS = 16 + zlib.MAX_WBITS
 """The value of zlib's `wbits` that selects the gzip format."""
 
 
@@ -47,7 +47,7 @@ async def write_all(parts: Parts, write: Callable[[bytes], Awaitable[None]]) -> 
 
 def compress(parts: Parts, level: int) -> bytes:
     """Compress the parts with gzip. This blocks, so call it in a thread if they are large."""
-    compressor = zlib.compressobj(level, wbits=_GZIP)
+    compressor = zlib.compressobj(level, wbits=_GZIP_WBITS)
     return b"".join((*map(compressor.compress, join_into_blocks(parts)), compressor.flush()))
 
 

@@ -21,7 +21,7 @@ from aiohttp import web
 
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.answers import empty_response, long_response, pause_garbage_collection
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
@@ -39,9 +39,9 @@ from mesosctl.runtime.version import describe_version
 _LARGE_CALLS = frozenset({"GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_FRAMEWORKS", "GET_AGENTS"})
 """The calls without parameters whose responses grow with the cluster."""
 
-_IDENTIFYING = frozenset({"id", "role", "hostname", "path"})
+_AUDITED_FIELDS = frozenset({"id", "role", "hostname", "path"})
 """The fields of a call's arguments that are mentioned in the audit log."""
-_MOST_IDENTIFIERS = 10
+_MAX_IDENTIFIERS = 10
 
 Answer = WireMessage | int
 """The result of a call: a Response message, which is sent with status 200, or the status of an empty response."""
@@ -67,13 +67,13 @@ def admit_call(request: web.Request, call: WireMessage, kind: WireEnum | None) -
     name = kind.value if kind else "UNKNOWN"
     changes = name not in READING_CALLS and not name.startswith("WAIT_")
     arguments = getattr(call, name.lower(), None)
-    describe(request, action=name, target=describe_call_target(arguments), changes=changes)
+    amend_audit_entry(request, action=name, target=describe_call_target(arguments), changes=changes)
     permit_of(request).require_call(name)
 
 
 def describe_call_target(arguments: object) -> str:
     """Return the ids, roles, hosts and paths in a call's arguments as one string, for the audit log."""
-    return " ".join(islice(_find_identifiers(arguments), _MOST_IDENTIFIERS))
+    return " ".join(islice(_find_identifiers(arguments), _MAX_IDENTIFIERS))
 
 
 def _find_identifiers(part: object) -> Iterator[str]:
@@ -89,7 +89,7 @@ def _find_identifiers(part: object) -> Iterator[str]:
     elif isinstance(part, WireMessage):
         for name in part.__struct_fields__:
             value = getattr(part, name)
-            if isinstance(value, str) and (name in _IDENTIFYING or type(part).__name__.endswith("ID")):
+            if isinstance(value, str) and (name in _AUDITED_FIELDS or type(part).__name__.endswith("ID")):
                 yield value
             else:
                 yield from _find_identifiers(value)

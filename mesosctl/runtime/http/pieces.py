@@ -35,7 +35,7 @@ _ENTRIES_PER_BATCH = 10
 _MAX_EAGER_ITEMS = 25
 _GAP = b"\0"
 """The placeholder in JSON text for a list that is not encoded yet. JSON itself never contains this byte."""
-_turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
+_turn_locks: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
 """For each event loop, the lock that must be held to work on a piece.
 
 All large responses share it, so another request waits for at most one piece, however many responses are being built.
@@ -60,7 +60,7 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
 
 async def run_in_turn(act: Callable[[], R]) -> R:
     """Wait until no other large response is working on a piece, let other tasks run, and then return `act()`."""
-    async with _turns.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
+    async with _turn_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
         with pause_garbage_collection():
             return act()

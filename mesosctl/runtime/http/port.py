@@ -36,10 +36,10 @@ MayBePlain = Callable[[socket.socket], bool]
 """A function that decides whether the client of a connection to a TLS port may use plain HTTP."""
 _HANDSHAKE = b"\x16"
 """The first byte of a TLS handshake. No HTTP method begins with it."""
-_EXHAUSTED = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
-_PAUSE_SECONDS = 1.0
+_OUT_OF_RESOURCES_ERRNOS = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
+_OUT_OF_RESOURCES_PAUSE_SECONDS = 1.0
 """The pause before accepting again when the system is out of file descriptors or memory."""
-_FULL_SECONDS = 0.05
+_NO_ROOM_PAUSE_SECONDS = 0.05
 """The pause before accepting again when there are too many unauthenticated connections."""
 _ACCEPTS_PER_TURN = 256
 """How many connections are accepted before other tasks get a turn."""
@@ -104,15 +104,15 @@ class ListeningPort(web.BaseSite):
             await self._wait_until_readable(listener)
             for _ in range(_ACCEPTS_PER_TURN):
                 if not self._connections.make_room():
-                    await asyncio.sleep(_FULL_SECONDS)
+                    await asyncio.sleep(_NO_ROOM_PAUSE_SECONDS)
                     break
 
                 try:
                     connection, peer = listener.accept()
                 except OSError as error:
-                    if error.errno in _EXHAUSTED:
+                    if error.errno in _OUT_OF_RESOURCES_ERRNOS:
                         log.error("Cannot accept connections: %s", error)
-                        await asyncio.sleep(_PAUSE_SECONDS)
+                        await asyncio.sleep(_OUT_OF_RESOURCES_PAUSE_SECONDS)
                     break
 
                 connection.setblocking(False)

@@ -15,8 +15,8 @@ from urllib.parse import unquote
 CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 _NO_LABELS: Mapping[str, str] = MappingProxyType({})
-_INVALID = re.compile("[^a-zA-Z0-9_]")
-_ESCAPED = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
+_INVALID_NAME_CHARACTER = re.compile("[^a-zA-Z0-9_]")
+_LABEL_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 _FRAMEWORK = "master/frameworks/(?P<framework>[^/]*)/(?P<framework_id>[^/]*)"
 _LABELLED = tuple(
@@ -32,15 +32,15 @@ _LABELLED = tuple(
     )
 )
 """Patterns for the metric names that contain a framework, a role or a resource. Each named group becomes a label."""
-_ENDED = "dropped|error|failed|finished|gone|gone_by_operator|killed|lost"
-_OPERATION_ENDED = "dropped|error|failed|finished|gone_by_operator"
+_TERMINAL_TASK_STATES = "dropped|error|failed|finished|gone|gone_by_operator|killed|lost"
+_TERMINAL_OPERATION_STATES = "dropped|error|failed|finished|gone_by_operator"
 _COUNTERS = re.compile(
     "|".join(
         (
             "master/(messages|valid|invalid|recovery|slave|task)_.*",
-            f"(master|slave)/tasks_({_ENDED})",
+            f"(master|slave)/tasks_({_TERMINAL_TASK_STATES})",
             "master/frameworks/.*/(calls|events|offers|operations|tasks/terminal)(/.*)?",
-            f"master/operations/(.*/)?({_OPERATION_ENDED})",
+            f"master/operations/(.*/)?({_TERMINAL_OPERATION_STATES})",
             "allocator/mesos/allocation_runs",
             "slave/(valid|invalid)_.*",
             "slave/(container_launch_errors|executors_terminated)",
@@ -65,10 +65,10 @@ class Exposition:
         `kind` is `gauge` or `counter`, and `about` is the help text. Characters that Prometheus does not allow in a
         name are replaced by underscores.
         """
-        name = _INVALID.sub("_", name)
+        name = _INVALID_NAME_CHARACTER.sub("_", name)
         if name not in self._families:
             self._families[name] = [f"# HELP {name} {about}", f"# TYPE {name} {kind}"]
-        pairs = ",".join(f'{label}="{text.translate(_ESCAPED)}"' for label, text in labels.items())
+        pairs = ",".join(f'{label}="{text.translate(_LABEL_ESCAPES)}"' for label, text in labels.items())
         self._families[name].append(f"{name}{{{pairs}}} {value:.15g}" if pairs else f"{name} {value:.15g}")
 
     def text(self) -> str:

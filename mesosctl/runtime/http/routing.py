@@ -26,7 +26,7 @@ class TolerantPaths(web.PlainResource):
         # The router tries the resources under "/" last, whatever the request's path is.
         super().__init__("/")
         self._router = router
-        self._longer = allow_extra_segments
+        self._allow_extra_segments = allow_extra_segments
 
     @cached_property
     def _plain_resources(self) -> dict[str, list[web.PlainResource]]:
@@ -51,7 +51,7 @@ class TolerantPaths(web.PlainResource):
                 return clean_match, set()
             return None, problem.allowed_methods if isinstance(problem, web.HTTPMethodNotAllowed) else set()
 
-        if self._longer:
+        if self._allow_extra_segments:
             # For /a/b/c, try /a/b/c, /a/b and /a, but no prefix with more segments than the deepest route has.
             max_depth = max((route.count("/") for route in self._plain_resources), default=0)
             segments = path.split("/")[1:]

@@ -22,8 +22,8 @@ from cryptography.hazmat.primitives import hashes
 from mesosctl.runtime.ingress import pem
 
 LIST_FILE = "certificates"
-_PATTERN = re.compile(r"(\*\.)?[a-z0-9_][a-z0-9_.-]{0,252}")
-_FROM_ACME = "the certificate from ACME"
+_HOST_NAME_OR_WILDCARD = re.compile(r"(\*\.)?[a-z0-9_][a-z0-9_.-]{0,252}")
+_ACME_SOURCE_PREFIX = "the certificate from ACME"
 
 
 class ServerCertificate(NamedTuple):
@@ -72,7 +72,7 @@ def parse(source: str, chain: str) -> ServerCertificate:
     return ServerCertificate(
         source=source,
         chain=chain,
-        names=tuple(sorted(filter(_PATTERN.fullmatch, names))),
+        names=tuple(sorted(filter(_HOST_NAME_OR_WILDCARD.fullmatch, names))),
         fingerprint=certificate.fingerprint(hashes.SHA256()).hex(),
         begins=certificate.not_valid_before_utc.timestamp(),
         ends=certificate.not_valid_after_utc.timestamp(),
@@ -80,7 +80,7 @@ def parse(source: str, chain: str) -> ServerCertificate:
 
 
 def from_acme(name: str, chain: str) -> ServerCertificate:
-    return parse(f"{_FROM_ACME} for {name}", chain)
+    return parse(f"{_ACME_SOURCE_PREFIX} for {name}", chain)
 
 
 def choose(
@@ -147,7 +147,7 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
     for name, certificate in choice.by_name.items():
         # Names with an ACME certificate need no exclusion: their entries are exact and ECDSA, so HAProxy prefers them
         # anyway. There could also be more of them than fit on a line.
-        if not name.startswith("*") and not certificate.source.startswith(_FROM_ACME):
+        if not name.startswith("*") and not certificate.source.startswith(_ACME_SOURCE_PREFIX):
             exclusions_by_wildcard.setdefault(_to_wildcard(name), []).append(f"!{name}")
 
     for name, certificate in choice.by_name.items():

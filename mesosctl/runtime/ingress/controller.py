@@ -91,9 +91,9 @@ class IngressController:
         self._applied: ProxyPlan | None = None
         """The plan that HAProxy loaded last, with the slots as they are now."""
 
-        self._doubted_hosts: set[str] = set()
+        self._hosts_to_retest: set[str] = set()
         """The host names that a reload may have affected, and that must be tested again."""
-        self._servers_asked_at = 0.0
+        self._down_servers_fetched_at = 0.0
         self._status_writer = StatusWriter()
         self._is_stopping = False
 
@@ -168,7 +168,7 @@ class IngressController:
         else:
             plan = await self._drop_refused_parts(plan)
             await self._reload(plan)
-            self._doubted_hosts |= _find_affected_hosts(running, plan)
+            self._hosts_to_retest |= _find_affected_hosts(running, plan)
 
         self._state, self._applied = _ProxyState.LOADED, plan
         self._renewal.start_orders(plan.settings)
@@ -249,7 +249,7 @@ class IngressController:
         `failure` is the reason why a newer plan could not be applied, or "".
         """
         served = proofs.list_served_names(plan, self._probe_token)
-        doubted_hosts, self._doubted_hosts = self._doubted_hosts, set()
+        doubted_hosts, self._hosts_to_retest = self._hosts_to_retest, set()
         self._findings.watch(
             plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._fetch_failed_tasks(plan)
         )
@@ -270,9 +270,9 @@ class IngressController:
 
         HAProxy is asked only every few seconds. In between, this returns an empty set.
         """
-        if time.monotonic() - self._servers_asked_at < REPORT_SECONDS:
+        if time.monotonic() - self._down_servers_fetched_at < REPORT_SECONDS:
             return set()
-        self._servers_asked_at = time.monotonic()
+        self._down_servers_fetched_at = time.monotonic()
         failed = await self._haproxy.list_down_servers()
         return {slot for backend in plan.backends for slot in find_down_addresses(backend, failed)}
 

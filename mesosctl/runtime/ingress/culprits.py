@@ -17,16 +17,16 @@ from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 Part = TypeVar("Part")
-Objection = Callable[[CertificateChoice, Sequence[ProxyBackend]], Awaitable[str]]
+ConfigurationCheck = Callable[[CertificateChoice, Sequence[ProxyBackend]], Awaitable[str]]
 """A function that has HAProxy check a configuration with these certificates and backends.
 
 It returns HAProxy's error message, or "" if the configuration is valid.
 """
 
-_LONGEST_REASON = 300
+_MAX_REASON_CHARACTERS = 300
 
 
-async def find_culprits(plan: ProxyPlan, find_error: Objection) -> dict[IngressRoute | ServerCertificate, str]:
+async def find_culprits(plan: ProxyPlan, find_error: ConfigurationCheck) -> dict[IngressRoute | ServerCertificate, str]:
     """Return the certificates and routes of `plan` that HAProxy refuses, each with its reason.
 
     The result is empty if HAProxy refuses even a configuration without any certificates or routes.
@@ -51,6 +51,6 @@ async def _bisect(
         return []
     if len(parts) == 1:
         # HAProxy's message begins with a position in the trial configuration, which would help nobody.
-        return [(parts[0], reason.rpartition(" : ")[2][:_LONGEST_REASON])]
+        return [(parts[0], reason.rpartition(" : ")[2][:_MAX_REASON_CHARACTERS])]
     middle = len(parts) // 2
     return [*await _bisect(parts[:middle], find_error), *await _bisect(parts[middle:], find_error)]

@@ -37,12 +37,12 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 log = logging.getLogger(__name__)
 
 _RETRY_SECONDS = 0.3
-_LOOKUP_SECONDS = 2
-_LISTENERS_SECONDS = 0.5
+_LOOKUP_TIMEOUT_SECONDS = 2
+_LOOPBACK_CHECK_SECONDS = 0.5
 """How often to check whether a task on this host has opened its port at a loopback address."""
 _PARALLEL_LOOKUPS = 4
 """This is below the number of asyncio's threads, so that no lookup spends its timeout waiting in a queue."""
-_BLANK = "Marathon has no state at all, so the last routes are kept; deploying any app replaces them"
+_NO_STATE_MESSAGE = "Marathon has no state at all, so the last routes are kept; deploying any app replaces them"
 
 
 class _RoutesAnswer(msgspec.Struct):
@@ -94,7 +94,7 @@ class RouteFeed(MarathonFollower):
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
         stored_routes = read_stored(self._file, list[IngressRoute], "routes") or []
         self.latest = FedRoutes(stored_routes, problems={}, unresolved={})
-        self._resolved = self.latest
+        self._before_loopback = self.latest
         """The latest routes before any task was moved to a loopback address."""
         self._stored = self.routes
         """The routes that were last written to disk."""
@@ -113,10 +113,10 @@ class RouteFeed(MarathonFollower):
         that the port has been opened.
         """
         while True:
-            await asyncio.sleep(_LISTENERS_SECONDS)
-            resolved = self._resolved
+            await asyncio.sleep(_LOOPBACK_CHECK_SECONDS)
+            resolved = self._before_loopback
             fed = await _redirect_loopback_tasks(resolved)
-            is_still_current = resolved is self._resolved
+            is_still_current = resolved is self._before_loopback
             if is_still_current and fed.loopback_only != self.latest.loopback_only:
                 self.latest = fed
                 self._changed.set()
@@ -134,12 +134,12 @@ class RouteFeed(MarathonFollower):
                 await self._store_routes()
             return answer.digest
         if answer.blank and self.routes:
-            self.trouble = _BLANK
+            self.trouble = _NO_STATE_MESSAGE
             return answer.digest
 
         resolved = await self._resolve_routes(list(_decode_routes(answer.routes)), answer)
         self.latest = await _redirect_loopback_tasks(resolved)
-        self._resolved, self.trouble = resolved, ""
+        self._before_loopback, self.trouble = resolved, ""
         self._changed.set()
         await self._store_routes()
 
@@ -191,7 +191,7 @@ class RouteFeed(MarathonFollower):
         """Return the IP addresses of an agent. If the lookup fails, return its last known ones, or None."""
         own_address = self._settings().own_address
         try:
-            async with self._lookups, asyncio.timeout(_LOOKUP_SECONDS):
+            async with self._lookups, asyncio.timeout(_LOOKUP_TIMEOUT_SECONDS):
                 self._addresses[host] = await look_up_host(host, own_address if _is_plain_address(own_address) else "")
         except (OSError, ValueError) as error:
             log.warning("cannot resolve %r: %s", host, error)

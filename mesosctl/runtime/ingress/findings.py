@@ -26,7 +26,7 @@ from mesosctl.runtime.ingress.trials import Trials
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
-_LONGEST_MESSAGE = 400
+_MAX_MESSAGE_CHARACTERS = 400
 
 
 class IngressFindings:
@@ -34,8 +34,8 @@ class IngressFindings:
 
     def __init__(self, changed: asyncio.Event) -> None:
         self._served: ServedNames | None = None
-        self._names = Trials[ServedName, ProbeFailure](self._test_name, changed)
-        self._tasks = Trials[TaskContact, str](find_contact_error, changed)
+        self._name_tests = Trials[ServedName, ProbeFailure](self._test_name, changed)
+        self._task_tests = Trials[TaskContact, str](find_contact_error, changed)
 
     def watch(
         self,
@@ -50,16 +50,16 @@ class IngressFindings:
         A name or task that has already passed is tested again only if it is in `doubted_hosts` or `doubted_tasks`.
         """
         self._served = served
-        self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
+        self._name_tests.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
         contacts = {
             _make_task_contact(route, upstream) for route in _find_probed_routes(plan) for upstream in route.upstreams
         }
-        self._tasks.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
+        self._task_tests.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
 
     def stop(self) -> None:
         """Cancel all tests."""
-        self._names.watch(set())
-        self._tasks.watch(set())
+        self._name_tests.watch(set())
+        self._task_tests.watch(set())
 
     def make_report(
         self, plan: ProxyPlan, identity: IngressIdentity, refusal: str, failed_orders: dict[str, str]
@@ -102,13 +102,13 @@ class IngressFindings:
             uncertified=frozenset(_find_uncertified_names(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,
-            refusal=refusal[:_LONGEST_MESSAGE],
+            refusal=refusal[:_MAX_MESSAGE_CHARACTERS],
         )
 
     def list_host_troubles(self, plan: ProxyPlan) -> list[str]:
         """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
         # `is_taken` means that another app gets the requests, which is the fault of the apps and not of this host.
-        failures = self._names.failures.values()
+        failures = self._name_tests.failures.values()
         return [*plan.troubles, *sorted(failure.message for failure in failures if not failure.is_taken)]
 
     def list_app_problems(self, plan: ProxyPlan, host: str) -> list[str]:
@@ -138,27 +138,30 @@ class IngressFindings:
 
     def _find_untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
         """Yield the routes with a host name or a task that has not been tested yet."""
-        yield from (route for route, _ in _find_routes_for_names(plan, self._names.untried))
-        if not self._tasks.untried:
+        yield from (route for route, _ in _find_routes_for_names(plan, self._name_tests.untried))
+        if not self._task_tests.untried:
             return
         for route in _find_probed_routes(plan):
-            if any(_make_task_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
+            if any(_make_task_contact(route, upstream) in self._task_tests.untried for upstream in route.upstreams):
                 yield route
 
     def _find_name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each host name that has failed its test."""
-        for route, name in _find_routes_for_names(plan, self._names.failures.keys()):
-            failure = self._names.failures[name]
+        for route, name in _find_routes_for_names(plan, self._name_tests.failures.keys()):
+            failure = self._name_tests.failures[name]
             reason = UrlReason.TAKEN if failure.is_taken else UrlReason.MISROUTED
-            yield route, RouteFault(reason=reason, message=failure.message[:_LONGEST_MESSAGE], host_name=name.host)
+            yield (
+                route,
+                RouteFault(reason=reason, message=failure.message[:_MAX_MESSAGE_CHARACTERS], host_name=name.host),
+            )
 
     def _find_task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         """Yield a route and a fault for each task that this host cannot reach."""
-        if not self._tasks.failures:
+        if not self._task_tests.failures:
             return
         for route in _find_probed_routes(plan):
             for upstream in route.upstreams:
-                if error := self._tasks.failures.get(_make_task_contact(route, upstream)):
+                if error := self._task_tests.failures.get(_make_task_contact(route, upstream)):
                     yield route, _make_unreachable_fault(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
 
 
@@ -208,7 +211,7 @@ def _make_task_contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
 
 
 def _make_unreachable_fault(task: str, message: str) -> RouteFault:
-    return RouteFault(reason=UrlReason.TASKS_UNREACHABLE, message=message[:_LONGEST_MESSAGE], task=task)
+    return RouteFault(reason=UrlReason.TASKS_UNREACHABLE, message=message[:_MAX_MESSAGE_CHARACTERS], task=task)
 
 
 def _find_uncertified_names(plan: ProxyPlan) -> Iterator[str]:

@@ -30,15 +30,15 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _replace = msgspec.structs.replace
 
-IssuedChains = Callable[[Iterable[str], AcmeSettings | None], dict[str, str]]
+GetAcmeChains = Callable[[Iterable[str], AcmeSettings | None], dict[str, str]]
 """A function that takes the served host names, and returns the certificate chains from ACME by host name."""
 
 
 class Planner:
     """Makes plans, and remembers between them what HAProxy has refused and which ports are occupied."""
 
-    def __init__(self, issued_chains: IssuedChains) -> None:
-        self._issued_chains = issued_chains
+    def __init__(self, issued_chains: GetAcmeChains) -> None:
+        self._get_acme_chains = issued_chains
         self.refused: dict[IngressRoute | ServerCertificate, str] = {}
         """The routes (without their tasks) and certificates that HAProxy refuses to load, each with its reason."""
         self.port_holders: dict[int, str] = {}
@@ -160,7 +160,7 @@ class Planner:
             usable = {certificate.source for certificate in files}
             acme = _replace(acme, own_certificates=tuple(path for path in acme.own_certificates if path in usable))
 
-        chains = self._issued_chains((host for backend in backends for host in backend.route.hosts), acme)
+        chains = self._get_acme_chains((host for backend in backends for host in backend.route.hosts), acme)
         from_acme = {name: certificate_list.from_acme(name, chain) for name, chain in chains.items()}
         issued = {name: certificate for name, certificate in from_acme.items() if is_loadable(certificate)}
         return certificate_list.choose(files, issued, time.time()), troubles

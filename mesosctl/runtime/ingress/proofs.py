@@ -29,12 +29,12 @@ PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"
 
 _ANSWER_SECONDS = 8.0
 _PARALLEL_PROBES = 32
-_PAUSES = (0.05, 0.5)
+_RETRY_PAUSE_SECONDS = (0.05, 0.5)
 """The pauses before a failed probe is repeated.
 
 Just after a reload, HAProxy's old worker may still accept the connection, and answer with the old configuration.
 """
-_LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
+_LOOPBACK_FOR_WILDCARD = {"0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
 class ProbeDepth(StrEnum):
@@ -121,7 +121,7 @@ def list_served_names(plan: ProxyPlan, token: str) -> ServedNames:
     routes_without_tasks = (backend.route for backend in plan.backends if not any(backend.slots))
     address = plan.settings.addresses[0]
     return ServedNames(
-        address=_LOOPBACK.get(address, address),
+        address=_LOOPBACK_FOR_WILDCARD.get(address, address),
         ports=plan.ports,
         token=token,
         names=names,
@@ -134,7 +134,7 @@ async def find_route_failure(served: ServedNames, name: ServedName) -> ProbeFail
 
     A failed probe is repeated twice before it counts.
     """
-    for pause in _PAUSES:
+    for pause in _RETRY_PAUSE_SECONDS:
         if not await _probe_route(served, name):
             return None
         await asyncio.sleep(pause)

@@ -19,9 +19,9 @@ TaskAddress = tuple[str, int]
 _CONNECT_SECONDS = 2.0
 _ANSWER_SECONDS = 1.0
 _MAX_READ_BYTES = 65536
-_EMPTY_SETTINGS = b"\0\0\0\x04\0\0\0\0\0"
+_EMPTY_SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"
 """An HTTP/2 SETTINGS frame without settings. It consists only of a frame's header."""
-_HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS
+_HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS_FRAME
 _HTTP2_ANSWER = re.compile(rb"...[\x04\x07].\0\0\0\0", re.DOTALL)
 """Matches the header of an HTTP/2 SETTINGS or GOAWAY frame."""
 _USUAL_HTTP1_ANSWER = re.compile(rb"HTTP/1\.[01] (?!400)")
@@ -54,7 +54,7 @@ async def find_contact_error(contact: TaskContact) -> str | None:
 
 async def _find_http2_error(contact: TaskContact) -> str | None:
     """Return an error if the task answers the HTTP/2 preface with something that is not HTTP/2."""
-    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
+    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS_FRAME))
     if answer is None or _HTTP2_ANSWER.match(answer):
         return None
     return "TLS instead of plain HTTP/2" if await _speaks_tls(contact) else "no answer in HTTP/2"
@@ -78,7 +78,7 @@ async def _find_http1_error(contact: TaskContact) -> str | None:
     if answer.startswith(b"HTTP/"):
         return None
 
-    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
+    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS_FRAME))
     return "HTTP/2 instead of HTTP/1" if answer and _HTTP2_ANSWER.match(answer) else None
 
 

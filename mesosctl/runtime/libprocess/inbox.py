@@ -27,11 +27,11 @@ log = logging.getLogger(__name__)
 MAX_BODY_BYTES = 32 * 2**20
 MAX_HEAD_BYTES = 16 * 2**10
 _MAX_LINE_BYTES = 1024
-_MAX_WAITING = 1000
+_MAX_WAITING_MESSAGES = 1000
 """Reading pauses when more messages than this, or more than MAX_BODY_BYTES, wait to be handled on a connection."""
 _FIRST_LINE = re.compile(rb"POST /[^/ ]+/mesos\.[\w.]+ HTTP/1\.[01]\r?\n")
-_START = b"POST /"
-_SENDER = "libprocess/"
+_MESSAGE_START = b"POST /"
+_USER_AGENT_PREFIX = "libprocess/"
 _ACCEPTED = b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n"
 _REFUSED = b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 
@@ -92,8 +92,10 @@ class FirstLine(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         self._data += data
-        start = self._data[: len(_START)]
-        may_become_message = _START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES
+        start = self._data[: len(_MESSAGE_START)]
+        may_become_message = (
+            _MESSAGE_START.startswith(start) and b"\n" not in self._data and len(self._data) < _MAX_LINE_BYTES
+        )
         if may_become_message:
             return  # wait for the rest of the line
 
@@ -153,7 +155,7 @@ class Inbox(asyncio.Protocol):
         if self._waiting and self._handling is None:
             self._handling = keep_running(self._handle_messages)
 
-        is_full = len(self._waiting) > _MAX_WAITING or self._waiting_bytes > MAX_BODY_BYTES
+        is_full = len(self._waiting) > _MAX_WAITING_MESSAGES or self._waiting_bytes > MAX_BODY_BYTES
         if is_full and not self._transport.is_closing():
             self._transport.pause_reading()
 
@@ -204,9 +206,9 @@ class Inbox(asyncio.Protocol):
         sender = headers.get("libprocess-from")
         if sender is None:
             user_agent = headers.get("user-agent", "")
-            if not user_agent.startswith(_SENDER):
+            if not user_agent.startswith(_USER_AGENT_PREFIX):
                 raise MessageError("a message without 'Libprocess-From'")
-            sender = user_agent.removeprefix(_SENDER)
+            sender = user_agent.removeprefix(_USER_AGENT_PREFIX)
         try:
             pid = parse_pid(sender)
         except ValueError as error:

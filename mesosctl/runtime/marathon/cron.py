@@ -22,7 +22,7 @@ from mesosctl.shared.marathon_model import Violation
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.job import JobSchedule
 
-_FIELDS = 5
+_FIELD_COUNT = 5
 _MAX_LINE_LENGTH = 1000
 _RUNS_SHOWN = 4
 _NICKNAMES = {
@@ -85,7 +85,7 @@ def _find_line_problem(schedule: JobSchedule, now: float) -> str | None:
     if schedule.cron.lstrip().startswith("@"):
         return f"must have five fields, or be one of {', '.join(_NICKNAMES)}"
     # A sixth field, the year, is tolerated only if it is `*`.
-    has_valid_field_count = len(fields) >= _FIELDS and fields[_FIELDS:] in ([], ["*"])
+    has_valid_field_count = len(fields) >= _FIELD_COUNT and fields[_FIELD_COUNT:] in ([], ["*"])
     if not has_valid_field_count or len(schedule.cron) > _MAX_LINE_LENGTH:
         rule = "must have five fields: minute, hour, day of month, month, day of week"
         return f"{rule}; seconds and years are not supported"
@@ -127,7 +127,7 @@ def _iterate_times(schedule: JobSchedule, start: float, *, reverse: bool) -> Ite
     # The import is here so that a Marathon without schedules starts without loading cronsim.
     from cronsim import CronSim
 
-    line = " ".join(schedule.cron.split()[:_FIELDS])
+    line = " ".join(schedule.cron.split()[:_FIELD_COUNT])
     return (at.timestamp() for at in CronSim(line, datetime.fromtimestamp(start, ZoneInfo(schedule.timezone)), reverse))
 
 

@@ -33,12 +33,12 @@ from mesosctl.shared.marathon_model import (
 log = logging.getLogger(__name__)
 Event = dict[str, Any]
 
-MAX_WAITING = 10_000
+MAX_WAITING_EVENTS = 10_000
 """How many events may be queued for a subscriber before it is disconnected."""
 MAX_WAITING_BYTES = 128 * 2**20
 """The same limit in bytes. Every event about a deployment contains its plan, which lists all apps twice."""
 
-_TREES = ("original", "target")
+_TREE_KEYS = ("original", "target")
 """The keys of a deployment's plan that hold the tree of groups before and after the change."""
 _encode = msgspec.json.Encoder().encode
 EncodedSpecs = dict[int, tuple[App | Pod, msgspec.Raw]]
@@ -77,7 +77,7 @@ class Subscription:
         """Queue an event, or end the subscription if its queue is full."""
         if self._closed:
             return
-        if self._waiting.qsize() < MAX_WAITING and self._waiting_bytes < MAX_WAITING_BYTES:
+        if self._waiting.qsize() < MAX_WAITING_EVENTS and self._waiting_bytes < MAX_WAITING_BYTES:
             self._waiting.put_nowait((kind, text))
             self._waiting_bytes += len(text)
             return
@@ -154,14 +154,14 @@ class Bus:
     def _encode_plan(self, plan: Event, light: bool) -> Event:
         """Return a deployment's plan with its two trees replaced by their JSON, or without them if `light`."""
         if light:
-            return {name: value for name, value in plan.items() if name not in _TREES}
+            return {name: value for name, value in plan.items() if name not in _TREE_KEYS}
 
         trees: tuple[EncodedGroup, ...] = ()
-        for name in _TREES:
+        for name in _TREE_KEYS:
             # The second tree can also reuse the JSON of the first.
             trees += (_encode_group(plan[name], trees + self._trees, self._prepared),)
         self._trees, self._prepared = trees, {}
-        return plan | {name: tree.json for name, tree in zip(_TREES, trees, strict=True)}
+        return plan | {name: tree.json for name, tree in zip(_TREE_KEYS, trees, strict=True)}
 
 
 def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:

@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 Work = TypeVar("Work")
 
-_RESERVED_FRACTION = 4
+_RESERVE_DIVISOR = 4
 """A quarter of the slots is kept for apps that hold none."""
 
 
@@ -70,7 +70,7 @@ class FairShare(Generic[Work]):
 
     def __init__(self, slots: int) -> None:
         self._free = slots
-        self._reserved = slots // _RESERVED_FRACTION
+        self._reserved = slots // _RESERVE_DIVISOR
         self._held: Counter[str] = Counter()
         self._waiting: dict[str, deque[Work]] = {}
         self._without_slot: OrderedDict[str, None] = OrderedDict()

@@ -22,7 +22,7 @@ from mesosctl.runtime.protocol.cluster import MasterInfo
 
 log = logging.getLogger(__name__)
 
-_DOUBT_SECONDS = 0.05
+_CONFIRMATION_POLL_SECONDS = 0.05
 """How often `wait_until_certain` checks whether the leadership has been confirmed."""
 
 
@@ -77,7 +77,7 @@ class MarathonLeadership:
         returns, and the error from `hold` ends the program.
         """
         while not self.elected:
-            await asyncio.sleep(_DOUBT_SECONDS)
+            await asyncio.sleep(_CONFIRMATION_POLL_SECONDS)
 
     @property
     def leader(self) -> str | None:

@@ -22,7 +22,7 @@ from mesosctl.shared.marathon_model import Setup
 if TYPE_CHECKING:
     from mesosctl.runtime.flags.marathon import MarathonFlags
 
-_Kind = FrameworkInfo.Capability.Type
+_CapabilityType = FrameworkInfo.Capability.Type
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -153,11 +153,11 @@ def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None
 
     `own` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
     """
-    capabilities = [_Kind.PARTITION_AWARE, _Kind.REGION_AWARE]
+    capabilities = [_CapabilityType.PARTITION_AWARE, _CapabilityType.REGION_AWARE]
     if "task_killing" in flags.features:
-        capabilities.append(_Kind.TASK_KILLING_STATE)
+        capabilities.append(_CapabilityType.TASK_KILLING_STATE)
     if "gpu_resources" in flags.features:
-        capabilities.append(_Kind.GPU_RESOURCES)
+        capabilities.append(_CapabilityType.GPU_RESOURCES)
 
     scheme = "http" if flags.http else "https"
     return FrameworkInfo(

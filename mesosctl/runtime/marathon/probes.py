@@ -39,7 +39,7 @@ class Prober:
 
     def __init__(self, at_once: int = 256) -> None:
         """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
-        self._slots: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
+        self._queue: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
         """The waiting probes. It hands one out whenever one of the `at_once` slots is free."""
 
     async def __aenter__(self) -> Self:
@@ -57,12 +57,12 @@ class Prober:
 
     def start(self, probe: Probe, on_result: ProbeCallback) -> None:
         """Queue a probe. `on_result` gets its result at most `probe.timeout` seconds after the probe is sent."""
-        self._slots.add(probe.app_id, (probe, on_result))
+        self._queue.add(probe.app_id, (probe, on_result))
         self._start_waiting_probes()
 
     def _start_waiting_probes(self) -> None:
         # The core's timers keep asking for probes until the program ends, even after the session is closed.
-        while not self._session.closed and (queued := self._slots.take()):
+        while not self._session.closed and (queued := self._queue.take()):
             probe, on_result = queued
             task = start_one_off(self._run_probe(probe, on_result))
             self._running.add(task)
@@ -70,7 +70,7 @@ class Prober:
 
     def _on_probe_done(self, probe: Probe, task: asyncio.Task[None]) -> None:
         self._running.discard(task)
-        self._slots.release(probe.app_id)
+        self._queue.release(probe.app_id)
         if not task.cancelled():
             self._start_waiting_probes()
 

@@ -65,7 +65,7 @@ REFUSED_BY_MASTER = 106
 FAILED = 107
 UNKNOWN_FLAG = 112
 
-_REMOVED = "removed"
+_FRAMEWORK_REMOVED_TEXT = "removed"
 """Part of the master's error message to a framework that was torn down, or was disconnected for too long."""
 
 
@@ -151,7 +151,7 @@ async def _lead_when_elected(context: Context) -> None:
                 parts.append(context.callbacks.run(unique_urls))
             await run_until_one_ends(parts)
         except AbortedError as error:
-            if _REMOVED in str(error):
+            if _FRAMEWORK_REMOVED_TEXT in str(error):
                 await _forget_framework(writer)
             raise
         finally:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from mesosctl.runtime.marathon.core.secrets import UnavailableSecretError
 
-_SHORTEST_KEY = 32
+_MIN_KEY_BYTES = 32
 _FIX = "`mesosctl bootstrap` writes it again"
 
 
@@ -23,6 +23,6 @@ def read_keys(path: str) -> list[bytes]:
         keys = Path(path).read_bytes().split()
     except OSError as error:
         raise UnavailableSecretError(f"Marathon cannot read its key file {path}: {error.strerror}; {_FIX}") from None
-    if not keys or any(len(key) < _SHORTEST_KEY for key in keys):
+    if not keys or any(len(key) < _MIN_KEY_BYTES for key in keys):
         raise UnavailableSecretError(f"Marathon's key file {path} is damaged; {_FIX}")
     return keys

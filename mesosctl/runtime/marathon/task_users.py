@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 NOBODY = "nobody"
 """Every host has this account."""
-_LONGEST_NAME = 32
+_MAX_NAME_CHARACTERS = 32
 _DIGEST_CHARACTERS = 8
 
 
@@ -41,9 +41,9 @@ class TaskUsers(NamedTuple):
 
         group = id.split("/")[1]  # "shop" for /shop/web
         name = f"{self.shared}-{group}"
-        if len(name) <= _LONGEST_NAME and "." not in group:
+        if len(name) <= _MAX_NAME_CHARACTERS and "." not in group:
             return name
 
         # Group names cannot contain an underscore, so this never collides with the plain name of another group.
-        prefix = f"{self.shared}-{group.replace('.', '-')}"[: _LONGEST_NAME - _DIGEST_CHARACTERS - 1]
+        prefix = f"{self.shared}-{group.replace('.', '-')}"[: _MAX_NAME_CHARACTERS - _DIGEST_CHARACTERS - 1]
         return f"{prefix}_{hashlib.sha256(group.encode()).hexdigest()[:_DIGEST_CHARACTERS]}"

@@ -39,7 +39,7 @@ from mesosctl.runtime.resources import Resources, ResourcesError, apply_conversi
 
 _Type = Offer.Operation.Type
 _Reason = TaskStatus.Reason
-Owner = TypeVar("Owner", TaskInfo, ExecutorInfo)
+TaskOrExecutor = TypeVar("TaskOrExecutor", TaskInfo, ExecutorInfo)
 
 
 class OfferAcceptor:
@@ -50,7 +50,7 @@ class OfferAcceptor:
         self._operations = operations
         self._offers = offers
         self._tasks = tasks
-        self._shared = NOTHING
+        self._offered_shared_volumes = NOTHING
         """The shared volumes in the offers of the current ACCEPT, including those that its operations have created.
 
         Several tasks can use a shared volume at once, and Mesos counts one *copy* of it for each. An offer contains one
@@ -72,7 +72,7 @@ class OfferAcceptor:
         offers = [self._state.offers[offer_id] for offer_id in ids]
         agent, role = self._state.agents[offers[0].agent_id], offers[0].role
         left = NOTHING
-        self._shared = NOTHING
+        self._offered_shared_volumes = NOTHING
         framework.counters["offers", "accepted"] += len(offers)
         for offer in offers:
             self._offers.remove(offer)
@@ -80,7 +80,7 @@ class OfferAcceptor:
 
         tasks_before = len(agent.tasks)
         for operation in call.operations:
-            self._shared = left.select_shared() + self._shared
+            self._offered_shared_volumes = left.select_shared() + self._offered_shared_volumes
             left = self._perform_operation(framework, agent, set_allocation_role(operation, role), left)
 
         if left:
@@ -174,7 +174,9 @@ class OfferAcceptor:
             return NOTHING
         # Of the missing copies, keep those whose volume is among the offered ones.
         missing = needed - left
-        return missing.filter(lambda volume: bool(self._shared.filter(lambda offered: offered == volume)))
+        return missing.filter(
+            lambda volume: bool(self._offered_shared_volumes.filter(lambda offered: offered == volume))
+        )
 
     def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
         """Return an error message if the task would run as a user that the framework may not use, otherwise None."""
@@ -321,7 +323,7 @@ def _set_task_role(task: TaskInfo, role: str) -> TaskInfo:
     return _set_owner_role(task, role)
 
 
-def _set_owner_role(owner: Owner, role: str) -> Owner:
+def _set_owner_role(owner: TaskOrExecutor, role: str) -> TaskOrExecutor:
     """Return a task or an executor with the allocation role set in its own resources."""
     return replace(owner, resources=tuple(_set_resource_role(resource, role) for resource in owner.resources))
 

@@ -11,7 +11,7 @@ import aiohttp
 from aiohttp import hdrs, web
 from yarl import URL
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.delegation import delegation_header
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.master.records import RegisteredAgent
@@ -21,7 +21,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.tls import Client
 from mesosctl.runtime.tls_choice import TlsChoice
 
-_PATHS = ("state", "files/browse", "files/read", "files/download")
+_PROXIED_GET_PATHS = ("state", "files/browse", "files/read", "files/download")
 _STREAM_HEADERS = ("Message-Content-Type", "Message-Accept")
 _FORWARDED_REQUEST_HEADERS = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.CONTENT_TYPE, hdrs.RANGE, *_STREAM_HEADERS)
 _FORWARDED_RESPONSE_HEADERS = (
@@ -55,7 +55,7 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
     async def handle_proxy_request(request: web.Request) -> web.StreamResponse:
         # The master's audit log records this request only if it is refused. The agent logs whatever the request
         # changes.
-        describe(request, changes=False)
+        amend_audit_entry(request, changes=False)
         agent = state.agents.get(request.match_info["id"])
         if agent is None:
             raise Refusal(404, f"No agent {request.match_info['id']} is registered")
@@ -82,7 +82,7 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
 
     return [
         web.get("/page/agents/unreachable", list_unreachable_agents),
-        *(web.get(f"/page/agents/{{id}}/{{path:{path}}}", handle_proxy_request) for path in _PATHS),
+        *(web.get(f"/page/agents/{{id}}/{{path:{path}}}", handle_proxy_request) for path in _PROXIED_GET_PATHS),
         web.post("/page/agents/{id}/api/v1", handle_proxy_request),
     ]
 

@@ -25,7 +25,7 @@ from mesosctl.runtime.tls_choice import TlsChoice
 _TIMEOUT_SECONDS = 5.0
 """How long an agent may take to answer, including the second during which it measures."""
 _MAX_PARALLEL_REQUESTS = 256
-_MAX_BYTES = 2**22
+_MAX_RESPONSE_BYTES = 2**22
 
 
 def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
@@ -57,7 +57,7 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
             ):
                 answer = await ask_agent(session, url, None, agent.info.hostname, TlsChoice(tls))
                 body = bytearray()
-                while len(body) < _MAX_BYTES and (piece := await answer.content.readany()):
+                while len(body) < _MAX_RESPONSE_BYTES and (piece := await answer.content.readany()):
                     body += piece
                 return msgspec.json.decode(body, type=msgspec.Raw) if answer.status == 200 else None
         return None

@@ -62,11 +62,11 @@ class Agents:
         self._tasks = tasks
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
-        self._removals = RateLimiter(state.clock, state.options.agent_removal_interval)
+        self._removal_limiter = RateLimiter(state.clock, state.options.agent_removal_interval)
         self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
-        self._returning: set[str] = set()
+        self._agents_being_admitted: set[str] = set()
         """Agents whose admission is being written to the registry."""
-        self._arriving: set[str] = set()
+        self._streams_being_admitted: set[str] = set()
         """The ids of streams that are still open and whose agent's admission is being written to the registry."""
         self._departing: set[str] = set()
         """Agents that are being removed or marked unreachable."""
@@ -114,7 +114,7 @@ class Agents:
             )
             return
         for agent in missing:
-            self._removals.acquire(partial(self._give_up_on_agent, agent))
+            self._removal_limiter.acquire(partial(self._give_up_on_agent, agent))
 
     def register(self, stream: str, peer: str, message: agent_protocol.Register) -> None:
         """Handle the registration of a new or returning agent that connected on `stream` from the address `peer`.
@@ -158,8 +158,8 @@ class Agents:
             self._refuse(stream, problem)
             return
 
-        self._arriving.add(stream)
-        self._returning.add(agent.id)
+        self._streams_being_admitted.add(stream)
+        self._agents_being_admitted.add(agent.id)
 
         # A drained host may return as a new agent. These callbacks give the new agent the old one's deactivation. They
         # run before the admission is written, so a failover in between cannot leave the new agent open to tasks.
@@ -205,13 +205,13 @@ class Agents:
         Replace any earlier registration, confirm the new one to the agent, reconcile its tasks, and begin to offer its
         resources and to ping it. Nothing is admitted if the agent registered again or was excluded during the write.
         """
-        self._returning.discard(agent.id)
-        is_stream_open = stream in self._arriving
-        self._arriving.discard(stream)
+        self._agents_being_admitted.discard(agent.id)
+        is_stream_open = stream in self._streams_being_admitted
+        self._streams_being_admitted.discard(stream)
 
         previous = self.find_known(agent.id)
         is_superseded = previous is not None and agent.order < previous.order
-        if is_superseded or self._is_unwanted(agent):
+        if is_superseded or self._is_excluded(agent):
             if is_stream_open:
                 self._state.emit(CloseAgent(stream))
             return
@@ -282,7 +282,7 @@ class Agents:
         for predecessor in [other for other in self._state.recovered.values() if other.pid == agent.pid]:
             self._give_up_on_agent(predecessor)
 
-    def _is_unwanted(self, agent: RegisteredAgent) -> bool:
+    def _is_excluded(self, agent: RegisteredAgent) -> bool:
         """Return whether the agent has been marked gone, is departing, or is on a machine that is down for
         maintenance.
         """
@@ -302,7 +302,7 @@ class Agents:
 
         A broken stream alone does not make the agent unreachable. Missed pings do.
         """
-        self._arriving.discard(stream)
+        self._streams_being_admitted.discard(stream)
         agent = self._state.agents_by_stream.get(stream)
         if agent is None:
             return
@@ -404,7 +404,7 @@ class Agents:
             return
         since = self._state.clock.now()
 
-        def given_up() -> None:
+        def on_stored() -> None:
             self._departing.discard(agent.id)
             if self._state.recovered.pop(agent.id, None):
                 log.warning("Agent %s did not come back after the failover: marking it unreachable", agent)
@@ -413,12 +413,12 @@ class Agents:
                 self._announce_failure(agent)
 
         self._departing.add(agent.id)
-        self._records.store(agent, since, given_up)
+        self._records.store(agent, since, on_stored)
 
     def forget(self, agent_id: str) -> None:
         """Forget an unreachable agent, unless it is reregistering."""
         # The deletion would follow the write of its admission, and leave a registered agent without a record.
-        if agent_id not in self._returning:
+        if agent_id not in self._agents_being_admitted:
             self._records.drop(agent_id, lambda: self._state.unreachable.pop(agent_id, None))
 
     def _ping(self, agent: RegisteredAgent) -> None:
@@ -428,7 +428,7 @@ class Agents:
             # The removal is queued once. Pings continue while it waits, so that an answer can still cancel it.
             if agent.missed_pings == self._state.options.max_agent_ping_timeouts:
                 self._state.counters["slave_unreachable_scheduled"] += 1
-                self._removals.acquire(partial(self._mark_unreachable_if_silent, agent))
+                self._removal_limiter.acquire(partial(self._mark_unreachable_if_silent, agent))
         if agent.id in self._departing or self._state.agents.get(agent.id) is not agent:
             return
         agent.ponged = False
@@ -438,17 +438,17 @@ class Agents:
     def _on_host_lost(self, agent: RegisteredAgent) -> None:
         """Queue an agent to be marked unreachable early, because `HostWatch` has found its host silent."""
         if agent.id in self._state.recovered:
-            self._removals.acquire(partial(self._give_up_on_agent, agent))
+            self._removal_limiter.acquire(partial(self._give_up_on_agent, agent))
         else:
             self._state.counters["slave_unreachable_scheduled"] += 1
-            self._removals.acquire(partial(self._mark_unreachable_if_silent, agent))
+            self._removal_limiter.acquire(partial(self._mark_unreachable_if_silent, agent))
 
     def _update_stored_record(self, agent: RegisteredAgent) -> None:
         """Store the record of a registered agent again, unless its admission or departure is being written.
 
         This write would otherwise overwrite the result of that one.
         """
-        if agent.id not in self._departing and agent.id not in self._returning:
+        if agent.id not in self._departing and agent.id not in self._agents_being_admitted:
             self._records.store(agent, unreachable=None, done=lambda: None)
 
     def _mark_unreachable_if_silent(self, agent: RegisteredAgent) -> None:
@@ -487,7 +487,7 @@ class Agents:
         if agent.id in self._departing:
             return
 
-        def durable() -> None:
+        def on_stored() -> None:
             self._departing.discard(agent.id)
             self._state.allocator.remove_agent(agent.id)
             finish()
@@ -502,7 +502,7 @@ class Agents:
         self._state.allocator.deactivate_agent(agent.id)
         del self._state.agents_by_pid[agent.pid]
 
-        write(durable)
+        write(on_stored)
 
     def _report_task_lost(
         self, framework: Framework, task: MasterTask, state: TaskState, message: str, since: TimeInfo | None = None

@@ -27,7 +27,7 @@ from mesosctl.runtime.protocol.cluster import DrainConfig, DrainInfo, DrainState
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.errors import Refusal
 
-_USUAL_GRACE = DurationInfo(3_000_000_000)
+_DEFAULT_GRACE_PERIOD = DurationInfo(3_000_000_000)
 """The grace period of a task without a kill policy."""
 
 
@@ -55,7 +55,7 @@ class Draining:
         self._offers = offers
         self._agents = agents
         self._restrictions: dict[str, Restriction] = {}
-        self._settling: set[str] = set()
+        self._finishing: set[str] = set()
         """Agents that have finished draining, while that fact is being written to the registry."""
         self._predecessors: dict[str, list[str]] = {}
         """For each agent that is being admitted, the ids of the agents whose restriction it has inherited."""
@@ -146,15 +146,15 @@ class Draining:
             if drain is None or drain.state is DrainState.DRAINED:
                 continue
 
-            if agent_id not in self._settling:
-                self._settling.add(agent_id)
+            if agent_id not in self._finishing:
+                self._finishing.add(agent_id)
                 drained = Restriction(replace(drain, state=DrainState.DRAINED))
                 change = (
                     self._make_gone_change(agent_id)
                     if drain.config.mark_gone
                     else self._make_restriction_change(agent_id, drained)
                 )
-                commit(change, self._state.registrar, partial(self._settling.discard, agent_id))
+                commit(change, self._state.registrar, partial(self._finishing.discard, agent_id))
 
     def _check_known(self, agent_id: str) -> None:
         if not self._agents.find_known(agent_id):
@@ -233,6 +233,10 @@ class Draining:
         policy = None
         if max_grace_period is not None:
             policy = KillPolicy(
-                min(task_grace_period or _USUAL_GRACE, max_grace_period, key=lambda duration: duration.nanoseconds)
+                min(
+                    task_grace_period or _DEFAULT_GRACE_PERIOD,
+                    max_grace_period,
+                    key=lambda duration: duration.nanoseconds,
+                )
             )
         self._state.send_to_agent(agent, agent_protocol.KillTask(framework_id, task.info.task_id, policy))

@@ -47,7 +47,7 @@ from mesosctl.runtime.pages import page_routes
 from mesosctl.runtime.tls import Client
 from mesosctl.runtime.version import describe_version
 
-LOG = "/master/log"
+LOG_PATH = "/master/log"
 """The virtual path under which `/files/` serves the master's log."""
 
 View = Callable[[State, Mapping[str, str], Permit], object]
@@ -61,7 +61,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
     """
     state = server.master.state
     log_dir = flags.get("log_dir")
-    log_files = {LOG: log_file("mesos-master", log_dir)} if log_dir else {}
+    log_files = {LOG_PATH: log_file("mesos-master", log_dir)} if log_dir else {}
 
     max_subscribers = int(flags["max_operator_event_stream_subscribers"])
     subscribers = Subscribers(state, max_subscribers)

@@ -20,7 +20,7 @@ PROBE_SECONDS = 0.9 * ROUND_SECONDS
 
 It is long enough for the kernel to repeat its SYN, which it does after a second.
 """
-_NO_HOST = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
+_NO_ANSWER_ERRNOS = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
 """The connection errors which mean that the host did not answer."""
 _TCP_INFO = struct.Struct("=3xB20xI")
 """The fields `tcpi_probes` and `tcpi_unacked` of Linux's `struct tcp_info`."""
@@ -77,7 +77,7 @@ async def _try_connect(ip: str, port: int) -> HostAnswer:
         return HostAnswer.SILENT
     except OSError as error:
         # Any other error, such as a lack of file descriptors, is this host's own and says nothing about the agent's.
-        return HostAnswer.SILENT if error.errno in _NO_HOST else HostAnswer.UNKNOWN
+        return HostAnswer.SILENT if error.errno in _NO_ANSWER_ERRNOS else HostAnswer.UNKNOWN
     except ValueError:
         # The agent advertises a host name instead of an address, and a DNS lookup could fail for unrelated reasons.
         return HostAnswer.UNKNOWN

@@ -44,7 +44,7 @@ PROBES_PER_ROUND = 200
 """The most probes in one round, as each needs a file descriptor. If more hosts are suspected, they take turns."""
 PINGS_PER_ROUND = 800
 """Limits the pings in an idle cluster. In a cluster with more agents, each is pinged only every few rounds."""
-MOST_QUIET_ROUNDS = 9
+MAX_ROUNDS_BETWEEN_PINGS = 9
 """The largest number of rounds between this module's pings to an agent.
 
 The usual pings of `agents.py` are more frequent than this, so the largest clusters need no extra ones.
@@ -292,7 +292,7 @@ class HostWatch:
 
     def _rounds_between_pings(self) -> int:
         """Return the number of rounds without an answer after which an agent is pinged."""
-        return min(max(1, math.ceil(self._cluster_size() / PINGS_PER_ROUND)), MOST_QUIET_ROUNDS)
+        return min(max(1, math.ceil(self._cluster_size() / PINGS_PER_ROUND)), MAX_ROUNDS_BETWEEN_PINGS)
 
     def _cluster_size(self) -> int:
         return len(self._state.agents) + len(self._state.recovered)

@@ -37,10 +37,10 @@ from mesosctl.runtime.tls_choice import choose_scheme
 
 log = logging.getLogger(__name__)
 
-_LOCAL = ("/health", "/version", "/flags", "/metrics/", "/files/", "/logging/", "/system/routes")
+_LOCAL_PATHS = ("/health", "/version", "/flags", "/metrics/", "/files/", "/logging/", "/system/routes")
 """The paths that every master answers itself, leader or not, with or without the prefix `/master`."""
-_REDIRECT = ("/redirect", "/master/redirect")
-_AWAIT_RECOVERY = (agent_protocol.PATH, "/api/v1/scheduler")
+_REDIRECT_PATHS = ("/redirect", "/master/redirect")
+_PATHS_AWAITING_RECOVERY = (agent_protocol.PATH, "/api/v1/scheduler")
 """The paths of agents and schedulers, whose requests wait while a new leader reads the registry."""
 
 
@@ -124,14 +124,14 @@ class Leadership:
         @web.middleware
         async def gate(request: web.Request, handler: Handler) -> web.StreamResponse:
             path = route_path(request)
-            if self._leads and path.removeprefix("/master") in _AWAIT_RECOVERY:
+            if self._leads and path.removeprefix("/master") in _PATHS_AWAITING_RECOVERY:
                 # This takes at most `registry_fetch_timeout`.
                 await self._ready.wait()
 
             self.guard()
-            if self.is_ready or path.removeprefix("/master").startswith(_LOCAL):
+            if self.is_ready or path.removeprefix("/master").startswith(_LOCAL_PATHS):
                 return await handler(request)
-            if path in _REDIRECT:
+            if path in _REDIRECT_PATHS:
                 return await self._redirect_to_leader("", secure=request.secure)
             if self._leads:
                 raise Refusal(503, "Master has not finished recovery")

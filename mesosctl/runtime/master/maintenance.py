@@ -25,7 +25,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.maintenance import ClusterStatus, Schedule, Window
 
 _Mode = MachineInfo.Mode
-_DOWN = "Operator initiated 'Machine DOWN'"
+_MACHINE_DOWN_MESSAGE = "Operator initiated 'Machine DOWN'"
 
 
 class Machine(msgspec.Struct, frozen=True):
@@ -182,8 +182,8 @@ class Maintenance:
 
         for agent in [*self._state.agents.values()]:
             if agent.machine in self._state.down:
-                self._state.send_to_agent(agent, agent_protocol.Refused(_DOWN))
-                self._remove_agent(agent, _DOWN)
+                self._state.send_to_agent(agent, agent_protocol.Refused(_MACHINE_DOWN_MESSAGE))
+                self._remove_agent(agent, _MACHINE_DOWN_MESSAGE)
                 continue
 
             old_unavailability = agent.unavailability

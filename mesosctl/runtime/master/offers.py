@@ -48,7 +48,7 @@ class Offers:
         """When the allocation at the end of this turn was requested, or None if none is pending."""
         self._freed: set[str] = set()
         """Agents with freed resources, to allocate soon."""
-        self._next_freed = 0.0
+        self._next_freed_allocation_at = 0.0
         """The earliest time for the next allocation of freed resources."""
 
     def start(self) -> None:
@@ -68,7 +68,7 @@ class Offers:
     def on_resources_freed(self, agent_id: str) -> None:
         """Schedule an allocation of an agent on which resources have become free."""
         if not self._freed:
-            wait = max(_GATHERING_SECONDS, self._next_freed - self._state.clock.monotonic())
+            wait = max(_GATHERING_SECONDS, self._next_freed_allocation_at - self._state.clock.monotonic())
             self._state.clock.after(wait, self._allocate_freed)
         self._freed.add(agent_id)
 
@@ -132,7 +132,7 @@ class Offers:
     def _allocate_freed(self) -> None:
         freed, self._freed = self._freed, set()
         pause = min(len(freed) * _SECONDS_PER_AGENT, self._state.options.allocation.allocation_interval)
-        self._next_freed = self._state.clock.monotonic() + pause
+        self._next_freed_allocation_at = self._state.clock.monotonic() + pause
         self._allocate(freed)
 
     def _allocate(self, agent_ids: Iterable[str] | None) -> None:

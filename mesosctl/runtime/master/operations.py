@@ -21,9 +21,9 @@ from mesosctl.runtime.protocol.offers import Offer, OperationState, OperationSta
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
-_FIRST_SECONDS = 10.0
+_FIRST_RETRY_SECONDS = 10.0
 """The delay before an unacknowledged status is first repeated. It doubles each time, up to `_MAX_RETRY_SECONDS`."""
-_LAST_SECONDS = 600.0
+_MAX_RETRY_SECONDS = 600.0
 
 
 @dataclass
@@ -82,7 +82,7 @@ class Operations:
         key = framework.id, operation.id.value
         if previous := self._waiting.pop(key, None):
             previous.timer.cancel()
-        self._send_until_acknowledged(key, finished_operation, _FIRST_SECONDS)
+        self._send_until_acknowledged(key, finished_operation, _FIRST_RETRY_SECONDS)
 
     def acknowledge(self, framework: Framework, call: Call.AcknowledgeOperationStatus) -> None:
         """Stop repeating the status of an operation. Unknown ones are ignored."""
@@ -101,7 +101,7 @@ class Operations:
             owner_id, _ = key
             if owner_id == framework_id:
                 waiting.timer.cancel()
-                self._send_until_acknowledged(key, waiting.operation, _FIRST_SECONDS)
+                self._send_until_acknowledged(key, waiting.operation, _FIRST_RETRY_SECONDS)
 
     def reconcile(self, framework: Framework, call: Call.ReconcileOperations) -> None:
         """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
@@ -145,7 +145,7 @@ class Operations:
             return
 
         timer = self._state.clock.after(
-            seconds, lambda: self._send_until_acknowledged(key, operation, min(2 * seconds, _LAST_SECONDS))
+            seconds, lambda: self._send_until_acknowledged(key, operation, min(2 * seconds, _MAX_RETRY_SECONDS))
         )
         self._waiting[key] = _Waiting(operation, timer)
         self._send(framework, operation.latest_status)

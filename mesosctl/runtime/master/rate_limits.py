@@ -21,13 +21,13 @@ class RateLimiter:
         """`interval` is the least number of seconds between two actions. With 0 there is no limit."""
         self._clock = clock
         self._interval = interval
-        self._next = 0.0
+        self._next_turn_at = 0.0
 
     def acquire(self, callback: Callable[[], None]) -> None:
         """Call `callback` when its turn comes, which may be now."""
         now = self._clock.monotonic()
-        turn = max(now, self._next)
-        self._next = turn + self._interval
+        turn = max(now, self._next_turn_at)
+        self._next_turn_at = turn + self._interval
         if turn > now:
             self._clock.after(turn - now, callback)
         else:

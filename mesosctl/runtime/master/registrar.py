@@ -60,12 +60,12 @@ class Registrar:
         self._recovered: dict[str, dict[str, bytes]] = {}
         self.unreadable: dict[str, str] = {}
         """The reason why each unreadable record could not be decoded, by its key."""
-        self._waiting: dict[str, bytes | None] = {}
+        self._queued_changes: dict[str, bytes | None] = {}
         """The changes for the next batch, by key. A value of None deletes the record."""
         self._sizes: dict[str, int] = {}
         """The size of each record in bytes, by key."""
-        self._waiting_done: list[Done] = []
-        self._written_done: list[Done] | None = None
+        self._queued_callbacks: list[Done] = []
+        self._batch_callbacks: list[Done] | None = None
         """The callbacks of the batch that is being written, or None while no write is under way."""
 
     def recover(self, content: Mapping[str, bytes]) -> None:
@@ -114,7 +114,7 @@ class Registrar:
 
         value = None if record is None else self._encode(record)
         key = f"{kind.name}/{name}"
-        self._waiting[key] = value
+        self._queued_changes[key] = value
         self.unreadable.pop(key, None)
         if value is None:
             self._sizes.pop(key, None)
@@ -122,13 +122,13 @@ class Registrar:
             self._sizes[key] = len(value)
 
         if done:
-            self._waiting_done.append(done)
+            self._queued_callbacks.append(done)
         self._write_next_batch()
 
     @property
     def queued(self) -> int:
         """The number of changes that are waiting for the write under way to finish."""
-        return len(self._waiting)
+        return len(self._queued_changes)
 
     @property
     def size_bytes(self) -> int:
@@ -141,18 +141,18 @@ class Registrar:
         The callbacks are spread over several turns of the event loop if necessary, because one batch may admit all
         agents of a cluster with their tasks.
         """
-        assert self._written_done is not None
-        each_in_turn(self._clock, lambda done: done(), [*self._written_done, self._finish_batch])
+        assert self._batch_callbacks is not None
+        each_in_turn(self._clock, lambda done: done(), [*self._batch_callbacks, self._finish_batch])
 
     def _finish_batch(self) -> None:
-        self._written_done = None
+        self._batch_callbacks = None
         self._write_next_batch()
 
     def _write_next_batch(self) -> None:
         """Emit the waiting changes as one batch, unless another batch is still being written."""
-        if self._written_done is None and self._waiting:
-            changes, self._waiting = self._waiting, {}
-            self._written_done, self._waiting_done = self._waiting_done, []
+        if self._batch_callbacks is None and self._queued_changes:
+            changes, self._queued_changes = self._queued_changes, {}
+            self._batch_callbacks, self._queued_callbacks = self._queued_callbacks, []
             self._emit(Persist(changes))
 
 
@@ -180,16 +180,16 @@ def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None
         if problem := registrar.problem(*record):
             raise Refusal(400, problem)
 
-    def durable() -> None:
+    def on_stored() -> None:
         change.take_effect()
         done()
 
     if not change.records:
-        durable()
+        on_stored()
         return
 
     # Changes become durable in order, so the callback of the last record covers them all.
     *earlier, last = change.records
     for record in earlier:
         registrar.put(*record)
-    registrar.put(*last, durable)
+    registrar.put(*last, on_stored)

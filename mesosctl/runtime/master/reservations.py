@@ -23,7 +23,7 @@ from mesosctl.runtime.resources import Conversion, Form, Resources, ResourcesErr
 from mesosctl.runtime.resources.withheld import find_mount_disks_with_volumes
 
 _Type = Offer.Operation.Type
-_WITHOUT_AGENT = frozenset({_Type.UNRESERVE, _Type.DESTROY})
+_ERROR_OMITS_AGENT = frozenset({_Type.UNRESERVE, _Type.DESTROY})
 """Operations whose error messages do not name the agent."""
 
 
@@ -42,7 +42,7 @@ class Reservations:
         if agent is None:
             raise Refusal(400, "No agent found with specified ID")
         if problem := validate_operation(operation, None, agent):
-            where = "" if operation.type in _WITHOUT_AGENT else f" on agent {agent}"
+            where = "" if operation.type in _ERROR_OMITS_AGENT else f" on agent {agent}"
             raise Refusal(400, f"Invalid {operation.type} operation{where}: {problem}")
         try:
             resource_conversions = list_conversions(operation)

@@ -26,7 +26,7 @@ from mesosctl.runtime.background import start_essential, start_one_off
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, MemoryStorage, Storage
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.audit import describe, log_now
+from mesosctl.runtime.http.audit import amend_audit_entry, log_now
 from mesosctl.runtime.http.authentication import permit_of, principal_of
 from mesosctl.runtime.http.long_messages import prepare_codec
 from mesosctl.runtime.http.request_bodies import read_body, read_message
@@ -57,7 +57,7 @@ from mesosctl.runtime.protocol.scheduler import Call, Event
 
 log = logging.getLogger(__name__)
 
-STREAM_ID = "Mesos-Stream-Id"
+STREAM_ID_HEADER = "Mesos-Stream-Id"
 MAX_RECORD_BYTES = 128 * 2**20
 """The size limit for a message from an agent. A registration lists all the agent's current and past tasks."""
 
@@ -91,8 +91,8 @@ class Server:
         self.delegation_keys: dict[str, str | None] = {}
         """The key that signs the requests which the master forwards to an agent, by the id of the agent's stream."""
 
-        self._to_agent = msgspec.json.Encoder()
-        self._from_agent: msgspec.json.Decoder[agent_protocol.FromAgent] = msgspec.json.Decoder(
+        self._agent_encoder = msgspec.json.Encoder()
+        self._agent_decoder: msgspec.json.Decoder[agent_protocol.FromAgent] = msgspec.json.Decoder(
             agent_protocol.FromAgent
         )
 
@@ -110,7 +110,7 @@ class Server:
         try:
             return await self._handle_scheduler_call(request)
         except (Refusal, DecodeError) as problem:
-            if STREAM_ID not in request.headers:
+            if STREAM_ID_HEADER not in request.headers:
                 text = problem.text if isinstance(problem, Refusal) else problem
                 log.warning("Refusing a framework at %s: %s", request.remote, text)
             raise
@@ -131,7 +131,7 @@ class Server:
         if call.subscribe or call.type is Call.Type.TEARDOWN:
             framework_id = call.framework_id.value if call.framework_id else ""
             name = call.subscribe.framework_info.name if call.subscribe else ""
-            describe(request, str(call.type), f"{name} {framework_id}".strip(), changes=True)
+            amend_audit_entry(request, str(call.type), f"{name} {framework_id}".strip(), changes=True)
 
         caller = principal_of(request)
         principal = caller.name if caller else None
@@ -139,7 +139,7 @@ class Server:
         if delay := self.master.delay(call):
             await asyncio.sleep(delay)
 
-        stream_id = request.headers.get(STREAM_ID)
+        stream_id = request.headers.get(STREAM_ID_HEADER)
         if call.type is not Call.Type.SUBSCRIBE:
             framework = self.master.find_framework_for_call(call, stream_id)
             check_principal(framework.info, principal)
@@ -150,7 +150,7 @@ class Server:
 
         response_type = response_media(request.headers.get(hdrs.ACCEPT))
         if stream_id is not None:
-            raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID}' header")
+            raise Refusal(400, f"Subscribe calls should not include the '{STREAM_ID_HEADER}' header")
         await prepare_codec(Event, response_type)
 
         stream_id, stream = str(uuid.uuid4()), EventStream(response_type)
@@ -160,7 +160,7 @@ class Server:
         # the stream.
         log_now(request, "refused" if stream.records.closed else "done")
         try:
-            return await stream.records.run(request, {hdrs.CONTENT_TYPE: response_type, STREAM_ID: stream_id})
+            return await stream.records.run(request, {hdrs.CONTENT_TYPE: response_type, STREAM_ID_HEADER: stream_id})
         finally:
             del self.schedulers[stream_id]
             self.master.on_scheduler_disconnected(stream_id)
@@ -182,7 +182,7 @@ class Server:
         if not isinstance(register, agent_protocol.Register):
             raise Refusal(400, "An agent has to register first")
 
-        describe(request, "REGISTER_AGENT", register.agent.hostname, changes=True)
+        amend_audit_entry(request, "REGISTER_AGENT", register.agent.hostname, changes=True)
         self._authorize_agent(permit_of(request), register.agent, request.remote)
 
         stream_id, stream = str(uuid.uuid4()), RecordStream()
@@ -235,7 +235,7 @@ class Server:
                 if is_first:
                     agent_protocol.check_agent_protocol_version(record)
                     is_first = False
-                yield self._from_agent.decode(record)
+                yield self._agent_decoder.decode(record)
 
     async def _listen(
         self, stream_id: str, stream: RecordStream, messages: AsyncIterable[agent_protocol.FromAgent]
@@ -271,7 +271,7 @@ class Server:
                     scheduler.close()
             case ToAgent(stream_id, message):
                 if agent := self._agents.get(stream_id):
-                    agent.send(self._to_agent.encode(message))
+                    agent.send(self._agent_encoder.encode(message))
             case CloseAgent(stream_id):
                 if agent := self._agents.get(stream_id):
                     agent.close()

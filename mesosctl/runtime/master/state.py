@@ -102,7 +102,7 @@ class State:
         self.admitted: list[Callable[[RegisteredAgent], None]] = []
         """Callbacks for each agent that has registered, called after the allocator has got the agent."""
 
-        self._next = {"framework": 0, "agent": 0, "offer": 0}
+        self._next_numbers = {"framework": 0, "agent": 0, "offer": 0}
 
     def permit(self, framework: FrameworkInfo) -> Permit:
         """Return the permissions of a framework."""
@@ -187,8 +187,8 @@ class State:
         return [self.agents[agent_id] for agent_id in sorted(ids) if agent_id in self.agents]
 
     def _take_next_number(self, kind: str) -> int:
-        number = self._next[kind]
-        self._next[kind] = number + 1
+        number = self._next_numbers[kind]
+        self._next_numbers[kind] = number + 1
         return number
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 log = logging.getLogger("mesos-master")
 
-SECONDS = 5.0
+POLL_SECONDS = 5.0
 """The time between two checks of the file."""
 
 Hostnames = frozenset[str] | None
@@ -28,7 +28,7 @@ def read(path: str) -> Hostnames:
     return frozenset(line.strip() for line in lines if line.strip())
 
 
-async def watch(path: str, on_change: Callable[[Hostnames], None], seconds: float = SECONDS) -> None:
+async def watch(path: str, on_change: Callable[[Hostnames], None], seconds: float = POLL_SECONDS) -> None:
     """Call `on_change` with the host names now, and again whenever they change. Never returns.
 
     Raises OSError if the file cannot be read at the start. Later failures are logged, and the previous list is kept.

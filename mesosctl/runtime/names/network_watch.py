@@ -31,13 +31,13 @@ class NetworkWatch:
         """`script` is the shell script with which the service's systemd unit creates the network."""
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
-        self._containers = ContainerReach.UNKNOWN
+        self._container_reach = ContainerReach.UNKNOWN
         self._bridge_is_cut_off = False
         self.resolver_answers = True
 
     @property
     def containers_reach_resolver(self) -> bool:
-        return self._containers is not ContainerReach.NOTHING
+        return self._container_reach is not ContainerReach.NOTHING
 
     def list_findings(self) -> Iterator[NamesFinding]:
         """Yield the problems that the last check found, the most serious first."""
@@ -50,9 +50,9 @@ class NetworkWatch:
             yield NamesFinding(NamesTrouble.VIPS, "the VIPs do not answer")
         if self._bridge_is_cut_off:
             yield NamesFinding(NamesTrouble.BRIDGE, "docker0 has lost its address, so its containers reach nothing")
-        elif self._containers is ContainerReach.NOTHING:
+        elif self._container_reach is ContainerReach.NOTHING:
             yield NamesFinding(NamesTrouble.FIREWALL, f"a firewall keeps containers from port 53 of {address}")
-        if self._containers is ContainerReach.RESOLVER_ONLY:
+        if self._container_reach is ContainerReach.RESOLVER_ONLY:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
 
     async def check_and_repair(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
@@ -103,9 +103,9 @@ class NetworkWatch:
 
         # UNKNOWN means that there was no container to probe from. It must not replace NOTHING, or the next container
         # would be given a resolver that it cannot reach.
-        keeps_last_failure = reach is ContainerReach.UNKNOWN and self._containers is ContainerReach.NOTHING
+        keeps_last_failure = reach is ContainerReach.UNKNOWN and self._container_reach is ContainerReach.NOTHING
         if not keeps_last_failure:
-            self._containers = reach
+            self._container_reach = reach
 
     async def _repair(self) -> None:
         """Run the network script to restore routes and firewall rules. The next probe shows whether it worked."""

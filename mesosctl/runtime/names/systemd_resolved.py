@@ -21,7 +21,7 @@ log = logging.getLogger(__name__)
 _RUN_DIR = Path("/run/systemd/resolve")
 _DOMAINS = tuple(f"~{zone}" for zone in ZONES)
 _CHECK_SECONDS = 2.0
-_REGISTER = """\
+_REGISTER_SCRIPT = """\
 systemctl is-active --quiet systemd-resolved || exit 0
 link=$1 address=$2
 shift 2
@@ -44,7 +44,7 @@ class DomainRegistration:
     def __init__(self, settings: NamesSettings) -> None:
         self._link = settings.namespace  # mesos-names gives its link and its network namespace the same name
         self._address = settings.address
-        self._refusal = ""
+        self._repeated_error = ""
 
     async def run(self) -> None:
         """Check the registration every few seconds, forever.
@@ -58,14 +58,14 @@ class DomainRegistration:
                 log.warning("systemd-resolved has not accepted our domains, trying again: %s", error)
 
             # A single failure may come from a restart of systemd-resolved, or from a repair of the link.
-            self._refusal = error if failed_last_time else ""
+            self._repeated_error = error if failed_last_time else ""
             failed_last_time = bool(error)
             await asyncio.sleep(_CHECK_SECONDS)
 
     def findings(self) -> Iterator[NamesFinding]:
         """Yield a problem for the status file of mesos-names if the registration keeps failing."""
-        if self._refusal:
-            message = f"systemd-resolved does not take the cluster's domains: {self._refusal}"
+        if self._repeated_error:
+            message = f"systemd-resolved does not take the cluster's domains: {self._repeated_error}"
             yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
     def _is_needed(self) -> bool:
@@ -83,7 +83,7 @@ class DomainRegistration:
 
     async def _register(self) -> str:
         """Register the domains, and return an error message, or "" on success. Does nothing if resolved is inactive."""
-        command = ("timeout", "10", "sh", "-c", _REGISTER, "sh", self._link, self._address, *_DOMAINS)
+        command = ("timeout", "10", "sh", "-c", _REGISTER_SCRIPT, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, stderr = await process.communicate()
         if process.returncode == 0:

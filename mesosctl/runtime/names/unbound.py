@@ -23,7 +23,7 @@ from mesosctl.runtime.names.settings import NamesSettings
 
 ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
-_BATCH = 500
+_LINES_PER_BATCH = 500
 _MAX_INCREMENTAL_CHANGES = 5000
 """If more names than this are added or removed, a reload is quicker than individual commands."""
 _END_OF_LIST = "\x04"
@@ -157,7 +157,7 @@ class Unbound:
     async def _send_in_batches(self, command: str, lines: Iterable[str]) -> None:
         """Send a command's lines in batches, because unbound answers no queries while it executes a command."""
         remaining = iter(lines)
-        while batch := list(itertools.islice(remaining, _BATCH)):
+        while batch := list(itertools.islice(remaining, _LINES_PER_BATCH)):
             await self._send_command(command, batch)
 
     async def _send_command(self, command: str, lines: Iterable[str] | None = None) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path, PurePosixPath
 
 WEIGHT_PER_CPU, MIN_WEIGHT, MAX_WEIGHT = 100, 1, 10_000
-_MOUNTED_AT = Path("/sys/fs/cgroup")
+_CGROUP_ROOT = Path("/sys/fs/cgroup")
 
 
 def cpu_weight(cpus: float) -> int:
@@ -60,11 +60,11 @@ def find_container_group(pid: int, container_id: str, controller: str) -> Path:
     for line in Path(f"/proc/{pid}/cgroup").read_text().splitlines():
         _, controllers, path = line.split(":", 2)
         # The line of cgroup v2, the unified hierarchy, lists no controllers.
-        is_unified = not controllers and _MOUNTED_AT.joinpath("cgroup.controllers").exists()
+        is_unified = not controllers and _CGROUP_ROOT.joinpath("cgroup.controllers").exists()
         if not is_unified and controller not in controllers.split(","):
             continue
 
-        hierarchy = _MOUNTED_AT if is_unified else _MOUNTED_AT / controller
+        hierarchy = _CGROUP_ROOT if is_unified else _CGROUP_ROOT / controller
         # The process may be in a subgroup of the container's group, so search upwards.
         for group in (PurePosixPath(path), *PurePosixPath(path).parents):
             if container_id in group.name:

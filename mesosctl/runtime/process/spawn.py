@@ -22,13 +22,13 @@ from mesosctl.runtime.process.processes import forgo_new_privileges
 MAX_MESSAGE_BYTES = 1 << 20
 
 # The names of environment variables through which the agent configures an executor.
-DOCKER_PLACE = "MESOSCTL_DOCKER_PLACE"
+DOCKER_SETTINGS_VARIABLE = "MESOSCTL_DOCKER_PLACE"
 """The agent's settings for a Docker container (`mesosctl.runtime.docker.create.ContainerPlace`), as JSON."""
-CUSTOM_EXECUTOR = "MESOSCTL_DOCKER_EXECUTOR"
+CUSTOM_EXECUTOR_VARIABLE = "MESOSCTL_DOCKER_EXECUTOR"
 """The ExecutorInfo of a framework's own executor in a docker container, as JSON."""
-KIND = "MESOSCTL_EXECUTOR"
+EXECUTOR_KIND_VARIABLE = "MESOSCTL_EXECUTOR"
 """Set to "default" for the default executor. Without this variable, the process becomes the command executor."""
-TASK_USER = "MESOSCTL_TASK_USER"
+TASK_USER_VARIABLE = "MESOSCTL_TASK_USER"
 """The user that the task's command must run as. The executor itself runs as the agent's user."""
 
 

@@ -189,7 +189,7 @@ def _wake_up(number: int, frame: object) -> None:
 
 
 _CHUNK_BYTES = 64 * 1024
-_OUTPUT = 1
+_STDOUT_DESCRIPTOR = 1
 
 
 def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
@@ -249,7 +249,7 @@ class Terminal:
             return False
         with suppress(OSError):  # a full disk must not stop the task
             while data:
-                data = data[os.write(_OUTPUT, data) :]
+                data = data[os.write(_STDOUT_DESCRIPTOR, data) :]
         return True
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from mesosctl.runtime.protocol.errors import RecordError
 
 # The number of digits in the largest length, 2^64 - 1.
-_LENGTH_DIGITS = 20
+_MAX_LENGTH_DIGITS = 20
 
 
 def frame(record: bytes) -> bytes:
@@ -25,15 +25,15 @@ class RecordDecoder:
         self._buffer = bytearray()
         self._length: int | None = None
         """The length of the record that is being received, or None until its prefix has been read."""
-        self._failed: RecordError | None = None
+        self._error: RecordError | None = None
 
     def feed(self, chunk: bytes) -> list[bytes]:
         """Add a chunk of the stream, and return the records that it completes.
 
         Raise RecordError if the stream is malformed. Every later call then raises the same error.
         """
-        if self._failed:
-            raise self._failed
+        if self._error:
+            raise self._error
 
         self._buffer += chunk
         records = []
@@ -48,7 +48,7 @@ class RecordDecoder:
                 records.append(bytes(self._buffer[start:end]))
                 start, self._length = end, None
         except RecordError as error:
-            self._failed = error
+            self._error = error
             raise
 
         del self._buffer[:start]
@@ -56,8 +56,8 @@ class RecordDecoder:
 
     def close(self) -> None:
         """Tell the decoder that the stream has ended. Raise RecordError if it ended in the middle of a record."""
-        if self._failed:
-            raise self._failed
+        if self._error:
+            raise self._error
         if self._buffer or self._length is not None:
             raise RecordError("The stream ended in the middle of a record")
 
@@ -67,13 +67,13 @@ class RecordDecoder:
         Return `(start, None)` if the prefix has not arrived completely yet.
         """
         # Look no further than the longest possible prefix with its newline.
-        search_end = start + _LENGTH_DIGITS + 1
+        search_end = start + _MAX_LENGTH_DIGITS + 1
         newline = self._buffer.find(b"\n", start, search_end)
         digits = bytes(self._buffer[start : newline if newline >= 0 else search_end])
 
         has_other_characters = bool(digits) and not digits.isdigit()
         is_empty_line = newline == start
-        if has_other_characters or is_empty_line or len(digits) > _LENGTH_DIGITS:
+        if has_other_characters or is_empty_line or len(digits) > _MAX_LENGTH_DIGITS:
             raise RecordError(f"Failed to decode length '{digits.decode('ascii', 'replace')}'")
         if newline < 0:
             return start, None

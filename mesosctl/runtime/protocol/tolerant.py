@@ -25,7 +25,7 @@ from mesosctl.runtime.protocol.wire import Field, WireMessage, fields
 
 M = TypeVar("M", bound=WireMessage)
 
-_RANGES = {
+_INTEGER_RANGES = {
     "int32": (-(2**31), 2**31 - 1),
     "uint32": (0, 2**32 - 1),
     "int64": (-(2**63), 2**63 - 1),
@@ -144,7 +144,7 @@ def _convert_values(field: Field, value: Any) -> Iterator[Any]:
             raise DecodeError(f"Failed to find enum for '{value}'")
     elif field.kind == "bool":
         yield _convert_bool(field, value)
-    elif field.kind == "double" or field.kind in _RANGES:
+    elif field.kind == "double" or field.kind in _INTEGER_RANGES:
         yield _convert_number(field, value)
     else:
         raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
@@ -191,7 +191,7 @@ def _convert_number(field: Field, value: Any) -> int | float:
     try:
         if field.kind == "double":
             return float(number)
-        low, high = _RANGES[field.kind]
+        low, high = _INTEGER_RANGES[field.kind]
         if low <= int(number) <= high:
             return int(number)
     except OverflowError:

@@ -101,7 +101,7 @@ class Resources:
         amounts = dict(self._amounts)
         for kind, amount in other._amounts.items():
             available = amounts.get(kind)
-            if available is None or (kind.whole and available != amount):
+            if available is None or (kind.is_indivisible and available != amount):
                 continue
             if rest := minus(available, amount):
                 amounts[kind] = rest
@@ -115,7 +115,7 @@ class Resources:
         for kind, amount in other._amounts.items():
             if kind not in available:
                 return False
-            if kind.whole:
+            if kind.is_indivisible:
                 if available[kind] != amount:
                     return False
             elif not covers(available[kind], amount):

@@ -22,7 +22,7 @@ class ResourcesError(ValueError):
     """Resources are malformed, or an operation needs resources that are missing. The message is worded as in Mesos."""
 
 
-LARGEST = 2**63 / 1000
+SCALAR_LIMIT = 2**63 / 1000
 """The bound on a scalar, because Mesos stores its thousandths in a signed 64-bit integer."""
 
 
@@ -31,7 +31,7 @@ def to_thousandths(value: float) -> int:
 
     Raise ValueError if it is NaN, or if its magnitude is not below `SCALAR_LIMIT`.
     """
-    if not abs(value) < LARGEST:
+    if not abs(value) < SCALAR_LIMIT:
         raise ValueError(f"{value} is not a valid amount")
     return int(math.copysign(math.floor(abs(value) * 1000 + 0.5), value))
 

@@ -66,7 +66,7 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         return self.disk is not None and self.disk.persistence is not None
 
     @property
-    def whole(self) -> bool:
+    def is_indivisible(self) -> bool:
         """Whether it cannot be split: persistent volumes, mounts, block devices and raw disks with an id."""
         if self.disk is None or self.shared is not None:
             return False

@@ -79,7 +79,7 @@ def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
     it gets exactly the size that it has in `held`.
     """
     missing = strip_claims(held) - resources
-    resized = {kind for kind, _ in missing.items() if kind.whole}
+    resized = {kind for kind, _ in missing.items() if kind.is_indivisible}
     return resources.filter(lambda kind: kind not in resized) + missing
 
 

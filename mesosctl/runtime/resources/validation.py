@@ -10,7 +10,7 @@ from __future__ import annotations
 import itertools
 
 from mesosctl.runtime.protocol.resources import Resource, Value
-from mesosctl.runtime.resources.amounts import LARGEST, ResourcesError, to_thousandths
+from mesosctl.runtime.resources.amounts import SCALAR_LIMIT, ResourcesError, to_thousandths
 from mesosctl.runtime.resources.kinds import Disk, Reservation, format_disk_source, format_labels
 from mesosctl.runtime.resources.roles import UNRESERVED, check_role, is_below
 
@@ -53,7 +53,7 @@ def _check_value(resource: Resource) -> None:
 
     if resource.scalar is not None:
         value = resource.scalar.value
-        if not abs(value) < LARGEST:  # also true for NaN
+        if not abs(value) < SCALAR_LIMIT:  # also true for NaN
             raise ResourcesError("Invalid scalar resource")
         if value != 0 and to_thousandths(value) <= 0:
             raise ResourcesError("Invalid scalar resource: value <= 0")

@@ -46,12 +46,12 @@ from mesosctl.shared.marathon_model.validation_pod import validate_pod
 
 Spec = TypeVar("Spec", App, Pod)
 
-COMMENTS = ("_", "#", "/", "$")
+COMMENT_PREFIXES = ("_", "#", "/", "$")
 """A field whose name begins with one of these counts as a comment, since JSON has no syntax for comments."""
-_CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
+_KIND_OF_GROUP_MEMBERS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 _ROUTES = ("restart", "tasks", "versions")
 """The API's paths below an app. An app's id must not end with one of them."""
-_LONGEST_STRING = 2**17 - 1
+_MAX_ARGUMENT_BYTES = 2**17 - 1
 """The most bytes that Linux passes to a program in one argument, or in one `NAME=value`."""
 _TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
 _COMMAND_FIELDS = ("cmd", "args", "shell", "argv", "command")
@@ -171,7 +171,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
     """
     for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         name = str(steps[-1].key)
-        if node is None and not name.startswith(COMMENTS):
+        if node is None and not name.startswith(COMMENT_PREFIXES):
             # The first step is always a field's name, so this begins with a dot, which is dropped below.
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
             yield StrayField(
@@ -189,7 +189,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
         for name in ("apps", "groups"):
             members = raw[name] if isinstance(raw.get(name), list) else ()
             for index, member in enumerate(members):
-                yield from find_unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
+                yield from find_unknown_fields(_KIND_OF_GROUP_MEMBERS[name], member, f"{prefix}{name}[{index}].")
 
 
 def find_ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
@@ -380,20 +380,20 @@ def _check_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Ite
             yield Violation(f"{path}({name})", "must be text")
         elif isinstance(value, str) and "\0" in value:
             yield Violation(f"{path}({name})", "must not contain NUL; encode it, for example as Base64")
-        elif len(f"{name}={value}".encode(errors="replace")) > _LONGEST_STRING:
+        elif len(f"{name}={value}".encode(errors="replace")) > _MAX_ARGUMENT_BYTES:
             yield Violation(f"{path}({name})", _TOO_LONG)
 
 
 def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each command, name or path that Linux would refuse at every launch."""
     encoded = msgspec.json.encode(spec)
-    if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
+    if len(encoded) <= _MAX_ARGUMENT_BYTES and b"\\u0000" not in encoded:
         return  # No string can be too long or contain NUL. This saves the walk for nearly every definition.
 
     for path, field, text in _find_system_strings(spec, path="", field=None):
         if "\0" in text:
             yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
-        elif field in _COMMAND_FIELDS and len(text.encode()) > _LONGEST_STRING:
+        elif field in _COMMAND_FIELDS and len(text.encode()) > _MAX_ARGUMENT_BYTES:
             yield Violation(path, _TOO_LONG)
 
 

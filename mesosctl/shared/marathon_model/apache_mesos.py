@@ -115,7 +115,7 @@ def _find_secrets_of_own_executor(spec: RunSpec, site: Site) -> Iterable[str]:
     return _find_secret_variables(spec) if has_own_executor and not _is_in_docker(spec) else ()
 
 
-def _find_secrets_of_command(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_secrets_of_command_app(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the secrets of a command app. The agent passes them to the executor as an argument that anybody can see.
 
     Pods are not affected, because they have a different executor.
@@ -163,7 +163,7 @@ An `exec` with only a redirection does not count, because it does not replace th
 """
 
 
-def _find_commands_missing_signals(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_shell_lines_that_swallow_signals(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the shell lines, in any app or pod, that do not pass SIGTERM on to the program that they start."""
     if isinstance(spec, App):
         commands = {"/cmd": spec.cmd}
@@ -187,21 +187,21 @@ def _find_docker_app(spec: RunSpec, site: Site) -> Iterable[str]:
     return _WHOLE_DEFINITION if _is_in_docker(spec) else ()
 
 
-def _find_command_or_pod(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_outside_docker(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find a command app or a pod."""
     return () if _is_in_docker(spec) else _WHOLE_DEFINITION
 
 
-def _find_command_without_user(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _find_command_or_pod(spec, site) if spec.user is None else ()
+def _find_outside_docker_without_user(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _find_outside_docker(spec, site) if spec.user is None else ()
 
 
-def _find_unlimited_command(spec: RunSpec, site: Site) -> Iterable[str]:
-    return () if site.limits_memory else _find_command_or_pod(spec, site)
+def _find_outside_docker_without_memory_limit(spec: RunSpec, site: Site) -> Iterable[str]:
+    return () if site.limits_memory else _find_outside_docker(spec, site)
 
 
-def _find_command_behind_proxy(spec: RunSpec, site: Site) -> Iterable[str]:
-    return _find_command_or_pod(spec, site) if site.has_proxy else ()
+def _find_outside_docker_behind_proxy(spec: RunSpec, site: Site) -> Iterable[str]:
+    return _find_outside_docker(spec, site) if site.has_proxy else ()
 
 
 def _find_docker_app_without_docker(spec: RunSpec, site: Site) -> Iterable[str]:
@@ -213,7 +213,7 @@ def _find_unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
     return ("/container/type",) if has_image and not _is_in_docker(spec) and not site.provisions_images else ()
 
 
-def _find_uses_of_names(spec: RunSpec, site: Site) -> Iterable[str]:
+def _find_uses_of_dns_names(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the labels that define virtual IPs (VIPs).
 
     Without any, report the whole definition if it mentions one of the cluster's DNS names.
@@ -281,7 +281,7 @@ DIFFERENCES = (
     # "Name" means an app's DNS name, which only mesosctl's own Mesos provides.
     Difference(
         concerns="a VIP, or the name of an app",
-        fields=_find_uses_of_names,
+        fields=_find_uses_of_dns_names,
         effect=Effect.LOSS,
         what="names and VIPs will not resolve",
         fix="use a service port of the ingress",
@@ -297,14 +297,14 @@ DIFFERENCES = (
     ),
     Difference(
         concerns="a command or a pod behind a proxy",
-        fields=_find_command_behind_proxy,
+        fields=_find_outside_docker_behind_proxy,
         effect=Effect.LOSS,
         what="the task will not inherit the proxy's variables",
         fix="if it needs them, begin the command with `. /etc/profile.d/proxy.sh;`",
     ),
     Difference(
         concerns="a shell command without `exec` or `trap`",
-        fields=_find_commands_missing_signals,
+        fields=_find_shell_lines_that_swallow_signals,
         effect=Effect.RISK,
         what="a program that the shell has started is killed before it can clean up, whatever its grace period",
         fix="put `exec` before it",
@@ -337,7 +337,7 @@ DIFFERENCES = (
     # The remedy is to run the app as a pod, whose secrets do not appear in the process list.
     Difference(
         concerns="a secret of a command",
-        fields=_find_secrets_of_command,
+        fields=_find_secrets_of_command_app,
         effect=Effect.MORE_RIGHTS,
         what="every account on the agent can read the secrets in the process list",
         fix="those of a pod do not show there",
@@ -346,20 +346,20 @@ DIFFERENCES = (
     # Without `user`, the apps of all Marathon groups share one account, so they are not isolated from each other.
     Difference(
         concerns="a command or a pod without `user`",
-        fields=_find_command_without_user,
+        fields=_find_outside_docker_without_user,
         effect=Effect.MORE_RIGHTS,
         what="the task will run as hardening.task_user, or else as root, like the commands of all other groups",
     ),
     Difference(
         concerns="every command and pod",
-        fields=_find_command_or_pod,
+        fields=_find_outside_docker,
         effect=Effect.MORE_RIGHTS,
         what="the task may gain privileges through setuid programs, and read the world-readable files in other apps' "
         "volumes",
     ),
     Difference(
         concerns="a command or a pod, with the agents' default `isolation`",
-        fields=_find_unlimited_command,
+        fields=_find_outside_docker_without_memory_limit,
         effect=Effect.MORE_RIGHTS,
         what="the task may exceed `mem`",
         fix="add cgroups/mem to the agents' flag isolation",

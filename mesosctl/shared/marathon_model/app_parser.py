@@ -56,10 +56,10 @@ OPERATORS: tuple[str, ...] = get_args(Operator)
 _EMPTY_IS_NONE = ("UNIQUE", "CLUSTER", "GROUP_BY")
 """The operators of constraints for which an empty value is the same as none."""
 _ARCHIVES = (".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
-NOTHING: Mapping[str, App] = MappingProxyType({})
-_HOST = (Network(mode="host"),)
+NO_APPS: Mapping[str, App] = MappingProxyType({})
+_HOST_NETWORKS = (Network(mode="host"),)
 _LEGACY_MODES = {"BRIDGE": "container/bridge", "HOST": "host", "USER": "container"}
-_OLD_BRIDGE = "mesos-bridge"
+_LEGACY_BRIDGE_NAME = "mesos-bridge"
 
 
 class DockerForm(msgspec.Struct, frozen=True):
@@ -172,7 +172,7 @@ _CHANGEABLE_FIELDS = tuple(name for name in AppForm.__struct_fields__ if name no
 
 
 def parse_app(
-    raw: object, *, base: str = ROOT, network_name: str | None = None, present: Mapping[str, App] = NOTHING
+    raw: object, *, base: str = ROOT, network_name: str | None = None, present: Mapping[str, App] = NO_APPS
 ) -> App:
     """Parse the complete definition of an app.
 
@@ -234,7 +234,7 @@ def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App
     fields |= _find_cleared_fields(form)
 
     if (networks := _read_networks(form)) is not None:
-        fields["networks"] = networks or _HOST
+        fields["networks"] = networks or _HOST_NETWORKS
     # The older `ipAddress` implies a container.
     container = form.container or (ContainerForm(type="MESOS") if form.ipAddress else None)
     if container is not None:
@@ -351,7 +351,7 @@ def _read_networks(form: AppForm) -> tuple[Network, ...] | None:
     if docker and docker.network:
         mode = _LEGACY_MODES[docker.network]
     elif address:
-        mode = "container/bridge" if address.networkName == _OLD_BRIDGE else "container"
+        mode = "container/bridge" if address.networkName == _LEGACY_BRIDGE_NAME else "container"
     else:
         return form.networks
 

@@ -76,13 +76,15 @@ def _mark_legacy(names: str, below: str, becomes: str) -> Table:
 
 # Treatments that several fields share. Their texts appear on the reference page or in error messages.
 _SECRETS = Implemented("See [secrets](../secrets.md).")
-LOGIN = RefusedField("logins in definitions are not supported; put the registry's into the inventory's docker.logins")
-_LINUX = RefusedField(
+REGISTRY_CREDENTIALS = RefusedField(
+    "logins in definitions are not supported; put the registry's into the inventory's docker.logins"
+)
+_LINUX_INFO = RefusedField(
     "seccomp profiles and IPC modes are not supported; use an app of type DOCKER with the parameters security-opt, ipc "
     "and shm-size"
 )
-_PROFILE = RefusedField("storage profiles are not supported; choose the disk with type and constraints")
-_LIMIT = Implemented(
+_STORAGE_PROFILE = RefusedField("storage profiles are not supported; choose the disk with type and constraints")
+_RESOURCE_LIMIT = Implemented(
     "At least the request, or `unlimited`. Outside Docker it needs `tasks.enforce_cpus` or `tasks.enforce_mem`."
 )
 _GPUS = Implemented("Needs the feature `gpu_resources`.")
@@ -125,8 +127,8 @@ APP: Table = {
         "Like `portDefinitions`, only for the host's network; `container.portMappings` is only for other networks. "
         "As in Marathon, those that do not fit the network are removed."
     ),
-    "resourceLimits.cpus": _LIMIT,
-    "resourceLimits.mem": _LIMIT,
+    "resourceLimits.cpus": _RESOURCE_LIMIT,
+    "resourceLimits.mem": _RESOURCE_LIMIT,
     "version": Implemented("Alone in an update, it rolls back to that version. `mesosctl app` leaves it out."),
     # Fields of older Marathon releases, which are converted to their current form.
     "uris": Implemented("Unpacks zip files and compressed tar files, as Marathon 1.5 does.", becomes="fetch"),
@@ -146,10 +148,10 @@ APP: Table = {
     **dict.fromkeys(("secrets.*", "secrets.*.source"), _SECRETS),
     "env.*.secret": _SECRETS,
     "container.volumes.secret": _SECRETS,
-    "container.docker.pullConfig": LOGIN,
-    "container.docker.credential": LOGIN,
-    "container.linuxInfo": _LINUX,
-    "container.volumes.persistent.profileName": _PROFILE,
+    "container.docker.pullConfig": REGISTRY_CREDENTIALS,
+    "container.docker.credential": REGISTRY_CREDENTIALS,
+    "container.linuxInfo": _LINUX_INFO,
+    "container.volumes.persistent.profileName": _STORAGE_PROFILE,
     "container.volumes.external": RefusedField(
         "external volumes are not supported; use a persistent volume, or mount it on the agents and use hostPath"
     ),
@@ -183,8 +185,8 @@ POD: Table = {
     **_mark_implemented("name mountPath readOnly", "containers.volumeMounts"),
     **_mark_implemented(_FETCH, "containers.artifacts"),
     "containers.resources.gpus": _GPUS,
-    "containers.resourceLimits.cpus": _LIMIT,
-    "containers.resourceLimits.mem": _LIMIT,
+    "containers.resourceLimits.cpus": _RESOURCE_LIMIT,
+    "containers.resourceLimits.mem": _RESOURCE_LIMIT,
     **dict.fromkeys(("version", "versionInfo"), ReadOnly()),
     "legacySharedCgroups": Ignored(
         "Containers share their pod's resources, as this field asks, unless one has `resourceLimits`."
@@ -199,9 +201,9 @@ POD: Table = {
     "environment.*.secret": _SECRETS,
     "containers.environment.*.secret": _SECRETS,
     "volumes.secret": _SECRETS,
-    "volumes.persistent.profileName": _PROFILE,
-    "linuxInfo": _LINUX,
-    "containers.linuxInfo": _LINUX,
+    "volumes.persistent.profileName": _STORAGE_PROFILE,
+    "linuxInfo": _LINUX_INFO,
+    "containers.linuxInfo": _LINUX_INFO,
     "containers.image": RefusedField(
         "images in pods are not supported; run the image as an app, or fetch the program with artifacts",
         works_on_apache_mesos=True,

@@ -28,7 +28,7 @@ from mesosctl.shared.marathon_model.validation import MAX_INT, dependency_violat
 from mesosctl.shared.marathon_model.versions import same_config
 
 Json = dict[str, Any]
-Made = TypeVar("Made")
+Parsed = TypeVar("Parsed")
 _replace = msgspec.structs.replace
 
 
@@ -195,8 +195,8 @@ def _parse_subgroup(group: Group, raw: object, setup: Setup) -> Group:
 
 
 def _parse_items(
-    items: tuple[dict[str, Any], ...], path: str, parse_item: Callable[[Json], Made], violations: list[Violation]
-) -> list[Made]:
+    items: tuple[dict[str, Any], ...], path: str, parse_item: Callable[[Json], Parsed], violations: list[Violation]
+) -> list[Parsed]:
     """Call `parse_item` on each entry of the list at `path`, and return the results for the valid entries.
 
     The violations of invalid entries are appended to `violations`. If any entries cannot be read at all, one

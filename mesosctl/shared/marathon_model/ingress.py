@@ -477,12 +477,16 @@ def _find_ineffective_labels(route: IngressRoute, labels: dict[str, str]) -> Ite
         reason = f"is ignored in the mode tcp; set HAPROXY_{route.index}_MODE to http, or _BALANCE to source"
         yield LabelProblem(LabelFault.NO_EFFECT, labels["STICKY"], reason, route.index)
 
-    if route.strip_prefix and route.paths and not any(_overlap(route.strip_prefix, path) for path in route.paths):
+    if (
+        route.strip_prefix
+        and route.paths
+        and not any(_prefixes_overlap(route.strip_prefix, path) for path in route.paths)
+    ):
         reason = f"is ignored: no path of HAPROXY_{route.index}_PATH begins with it"
         yield LabelProblem(LabelFault.NO_EFFECT, labels["HTTP_BACKEND_PROXYPASS_PATH"], reason, route.index)
 
 
-def _overlap(prefix: str, other: str) -> bool:
+def _prefixes_overlap(prefix: str, other: str) -> bool:
     """Return whether some URL path can begin with both prefixes, ignoring case."""
     return prefix.lower().startswith(other.lower()) or other.lower().startswith(prefix.lower().rstrip("/"))
 

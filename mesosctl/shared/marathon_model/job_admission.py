@@ -12,7 +12,7 @@ from functools import partial
 
 import msgspec
 
-from mesosctl.shared.marathon_model.admission import COMMENTS, Setup, admit
+from mesosctl.shared.marathon_model.admission import COMMENT_PREFIXES, Setup, admit
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app_parser import parse_app
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
@@ -22,10 +22,10 @@ from mesosctl.shared.marathon_model.mistakes.vocabulary import suggest_job_field
 from mesosctl.shared.marathon_model.validation import NAME, NO_COMMAND, range_violations
 from mesosctl.shared.marathon_model.validation_limits import find_excess
 
-_LONGEST_ID = 198
+_MAX_ID_LENGTH = 198
 _READ_ONLY = re.compile(r"/(activeRuns|history|historySummary|nextRunAt|schedules\(\d+\)/nextRunAt)")
 """Matches the fields that Marathon adds when it shows a job. A client may send them back."""
-_REFUSED = {"/dependencies": "dependencies between jobs are not supported; run the steps in one command"}
+_UNSUPPORTED_FIELDS = {"/dependencies": "dependencies between jobs are not supported; run the steps in one command"}
 _MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1}
 _JOB_PATHS = {
     "/container/volumes": "/run/volumes",
@@ -108,9 +108,9 @@ def job_field(job: JobSpec, app_field: str) -> str:
 
 def _check_job_rules(job: JobSpec) -> Iterator[Violation]:
     """Yield the violations of the rules that apply only to jobs, and not to apps."""
-    if len(job.id) > _LONGEST_ID or not all(map(NAME.fullmatch, job.id.split("."))):
+    if len(job.id) > _MAX_ID_LENGTH or not all(map(NAME.fullmatch, job.id.split("."))):
         rule = "must be names of lower-case letters, digits and inner dashes, separated by dots"
-        yield Violation("/id", f"{rule}, with at most {_LONGEST_ID} characters")
+        yield Violation("/id", f"{rule}, with at most {_MAX_ID_LENGTH} characters")
     yield from range_violations(job.run, _MINIMA, "/run")
     yield from range_violations(job.run.restart, {"activeDeadlineSeconds": 0}, "/run/restart")
     if job.run.docker and job.run.ucr:
@@ -122,7 +122,7 @@ def _check_job_rules(job: JobSpec) -> Iterator[Violation]:
 
 
 def _check_schedule_rules(schedule: JobSchedule, path: str) -> Iterator[Violation]:
-    if len(schedule.id) > _LONGEST_ID or not NAME.fullmatch(schedule.id):
+    if len(schedule.id) > _MAX_ID_LENGTH or not NAME.fullmatch(schedule.id):
         yield Violation(f"{path}/id", "must be a name of lower-case letters, digits and inner dashes")
     yield from range_violations(schedule, {"startingDeadlineSeconds": 1}, path)
 
@@ -141,8 +141,8 @@ def _find_unknown_fields(raw: object, known: object, path: str) -> Iterator[Viol
             field_path = f"{path}/{name}"
             if name in known:
                 yield from _find_unknown_fields(value, known[name], field_path)
-            elif field_path in _REFUSED:
+            elif field_path in _UNSUPPORTED_FIELDS:
                 if value:
-                    yield Violation(field_path, _REFUSED[field_path])
-            elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(field_path):
+                    yield Violation(field_path, _UNSUPPORTED_FIELDS[field_path])
+            elif value is not None and not name.startswith(COMMENT_PREFIXES) and not _READ_ONLY.fullmatch(field_path):
                 yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, suggest_job_field(name, known))

@@ -16,9 +16,9 @@ import msgspec.inspect
 
 from mesosctl.shared.marathon_model.errors import InvalidJson, Violation
 
-Read = TypeVar("Read", bound=msgspec.Struct)
+Form = TypeVar("Form", bound=msgspec.Struct)
 
-_DEEPEST = 200
+_MAX_DEPTH = 200
 """How deeply lists and objects may be nested. This is enough for as many nested groups as fit into an id."""
 
 _EXPECTED = {
@@ -33,7 +33,7 @@ _EXPECTED = {
 _MESSAGE = re.compile(r"(?P<what>.*?)(?: - at `(?P<where>[^`]*)`)?")
 
 
-def read(raw: object, form: type[Read]) -> Read:
+def read(raw: object, form: type[Form]) -> Form:
     """Convert decoded JSON into a struct of the type `form`.
 
     Raise InvalidJson with the first error in each top-level field.
@@ -112,7 +112,7 @@ def _get_form_enumerations(form: type) -> _Enumerations:
 
 def _normalize_json(value: object, depth: int = 0) -> object:
     """Return a copy of the JSON without null fields, and with whole floats such as 2.0 as integers."""
-    if depth > _DEEPEST:
+    if depth > _MAX_DEPTH:
         raise InvalidJson(Violation("/", "is nested too deeply"))
     if isinstance(value, dict):
         return {key: _normalize_json(item, depth + 1) for key, item in value.items() if item is not None}

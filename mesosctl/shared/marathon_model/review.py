@@ -40,9 +40,9 @@ from mesosctl.shared.marathon_model.mistakes.notice import RISKS, Notice
 from mesosctl.shared.marathon_model.mistakes.references import check_references
 from mesosctl.shared.marathon_model.type_errors import explain_violation
 
-MOST_FINDINGS = 50
+MAX_FINDINGS = 50
 """The most findings that one kind of check may report for one definition."""
-_DEEPEST_GROUP = 100
+_MAX_GROUP_DEPTH = 100
 
 
 class ChangeReview:
@@ -89,7 +89,7 @@ class ChangeReview:
 
         If the error is about a single definition, `raw` is its JSON and `id` is its id.
         """
-        for violation in error.violations[:MOST_FINDINGS]:
+        for violation in error.violations[:MAX_FINDINGS]:
             explained = explain_violation(violation, raw)
             code = violation.code or error.code
             self.refusals.append(
@@ -149,7 +149,7 @@ class ChangeReview:
                 return
             app = make_job_app(job)
             for notice in chain(
-                check_references(app, Group()), islice(self._check_apache_mesos_support(app), MOST_FINDINGS)
+                check_references(app, Group()), islice(self._check_apache_mesos_support(app), MAX_FINDINGS)
             ):
                 yield notice._replace(field=job_field(after, notice.field))
 
@@ -178,7 +178,7 @@ class ChangeReview:
                 self._check_apache_mesos_support(spec),
                 check_references(spec, root),
             )
-            yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
+            yield from chain.from_iterable(islice(check, MAX_FINDINGS) for check in checks)
 
     def _check_apache_mesos_support(self, spec: RunSpec) -> Iterator[Notice]:
         """Yield a notice for each field that behaves differently on Apache Mesos or Clusterd, if the cluster runs
@@ -196,7 +196,7 @@ class ChangeReview:
 
         `is_introduced` says whether the change is taken to introduce them. A misspelt field is a mistake in any case.
         """
-        for notice in islice(notices, MOST_FINDINGS):
+        for notice in islice(notices, MAX_FINDINGS):
             counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
             findings = self._mistakes if counts_as_mistake else self.warnings
             findings.append(notice.to_finding(id))
@@ -248,7 +248,7 @@ def _flatten_definition(
     The JSON may be invalid, so entries of the wrong shape are skipped.
     """
     yield id, (kind, raw)
-    if kind != "group" or depth >= _DEEPEST_GROUP:
+    if kind != "group" or depth >= _MAX_GROUP_DEPTH:
         return
 
     contents: tuple[tuple[str, Kind], ...] = (("apps", "app"), ("groups", "group"))

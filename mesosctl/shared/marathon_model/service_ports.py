@@ -17,7 +17,7 @@ from mesosctl.shared.marathon_model.errors import ValidationError, Violation
 from mesosctl.shared.marathon_model.group import Group, collect_apps, put_all
 from mesosctl.shared.marathon_model.ingress import labelled_ports
 
-MAX_PORT = 2**16
+PORT_RANGE_END = 2**16
 _replace = msgspec.structs.replace
 
 
@@ -47,7 +47,7 @@ def keep_service_ports(old: App, new: App) -> App:
     """Return the new app with each service port 0 replaced by one of the old app's ports, as long as any are left."""
     if _has_all_service_ports(new):
         return new
-    kept = _find_reusable_ports(old, low=1, high=MAX_PORT, used=set(new.service_ports))
+    kept = _find_reusable_ports(old, low=1, high=PORT_RANGE_END, used=set(new.service_ports))
     return _fill_service_ports(new, itertools.chain(kept, itertools.repeat(0)))
 
 

@@ -16,11 +16,11 @@ from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.pod import Pod
 
 _Spec = TypeVar("_Spec", App, Pod)
-_OTHER_DEFAULTS = {"killSelection", "unreachableStrategy"}
+_FIELDS_SHOWN_WITH_STRATEGY = {"killSelection", "unreachableStrategy"}
 """Fields that Marathon always shows next to the upgrade strategy."""
 
 
-def states_strategy(spec: RunSpec) -> bool:
+def has_explicit_strategy(spec: RunSpec) -> bool:
     """Return whether the definition explicitly sets an upgrade strategy, even if that is the default one."""
     return spec.upgradeStrategy != UpgradeStrategy() or bool(spec.versionInfo and spec.versionInfo.statesStrategy)
 
@@ -33,13 +33,13 @@ def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
     fields, name = raw, "upgradeStrategy"
     if isinstance(spec, Pod) and isinstance(raw, dict):
         fields, name = raw.get("scheduling"), "upgrade"
-    if not isinstance(fields, dict) or fields.get(name) is None or states_strategy(spec):
+    if not isinstance(fields, dict) or fields.get(name) is None or has_explicit_strategy(spec):
         return spec
 
     # Editors and rollbacks send back the definition as Marathon showed it, with all defaults filled in. That is not a
     # request for the default strategy. It is recognised by the other defaults that come with it.
-    has_all_defaults = _OTHER_DEFAULTS.issubset(fields)
-    if old and not states_strategy(old) and has_all_defaults:
+    has_all_defaults = _FIELDS_SHOWN_WITH_STRATEGY.issubset(fields)
+    if old and not has_explicit_strategy(old) and has_all_defaults:
         return spec
 
     info = spec.versionInfo or AppVersionInfo(lastScalingAt=spec.version, lastConfigChangeAt=spec.version)

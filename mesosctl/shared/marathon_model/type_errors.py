@@ -27,10 +27,10 @@ _EXPECTED = {
     "error.expected.jsobject": "an object",
 }
 _CODES = frozenset({*_EXPECTED, "error.max", "error.unknown.enum.literal"})
-_MEGABYTES = "write a number of MB, without a unit: 512"
-_VARIABLE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
+_MEGABYTES_ADVICE = "write a number of MB, without a unit: 512"
+_VARIABLE_ADVICE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
 _ADVICE_BY_FIELD = {
-    **dict.fromkeys(("mem", "disk", "size"), _MEGABYTES),
+    **dict.fromkeys(("mem", "disk", "size"), _MEGABYTES_ADVICE),
     "cpus": "write a number of cores, without quotes or a unit: 0.5",
     "cmd": "write one line for the shell, or move the list to args",
     "args": "write a list, or move the line to cmd",
@@ -60,7 +60,7 @@ def explain_violation(violation: Violation, sent: object) -> Violation:
     path, code = violation.path, violation.message
     if code == "error.path.missing":
         is_variable = path.endswith(("/env/secret", "/environment/secret"))
-        return replace(violation, message="is missing", fix=_VARIABLE if is_variable else violation.fix)
+        return replace(violation, message="is missing", fix=_VARIABLE_ADVICE if is_variable else violation.fix)
     if code not in _CODES:
         return violation
 

@@ -32,13 +32,13 @@ Limited = App | Pod | Group | JobSpec
 
 _KINDS: dict[type, str] = {App: "app", Pod: "pod", Group: "group", JobSpec: "job"}
 _PATTERN_OPERATORS = ("LIKE", "UNLIKE")
-_MOST_REPORTED = 10
+_MAX_REPORTED = 10
 _SHOWN_CHARACTERS = 80
 _encode = msgspec.json.encode
 _replace = msgspec.structs.replace
 
 
-class _Overrun(NamedTuple):
+class _Measurement(NamedTuple):
     """A measured size in a definition, together with the limit that applies to it.
 
     It is called an "overrun" if it is above that limit.
@@ -71,7 +71,7 @@ def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) 
         for candidate in _find_overruns(new, limits)
         if candidate.amount > tolerated.get((candidate.limit, candidate.field), 0)
     )
-    return [_make_violation(candidate, limits) for candidate in islice(grown, _MOST_REPORTED)]
+    return [_make_violation(candidate, limits) for candidate in islice(grown, _MAX_REPORTED)]
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -84,7 +84,7 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
         return []
     if total_violations := _find_total_excess(old, new, limits):
         return total_violations
-    return list(islice(_find_excess_in_changes(old, new, limits), _MOST_REPORTED))
+    return list(islice(_find_excess_in_changes(old, new, limits), _MAX_REPORTED))
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
@@ -154,7 +154,7 @@ def definition_size(item: RunSpec | JobSpec) -> int:
     return repeated + len(_encode(_replace(item, scaling=None, version="", versionInfo=None)))
 
 
-def _make_violation(overrun: _Overrun, limits: ServerLimits) -> Violation:
+def _make_violation(overrun: _Measurement, limits: ServerLimits) -> Violation:
     return Violation(overrun.place, limits.describe_excess(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
 
 
@@ -189,13 +189,15 @@ def _build_limit_tree(kind: str) -> _LimitedField:
     return root
 
 
-def _find_overruns(item: Limited, limits: ServerLimits) -> Iterator[_Overrun]:
+def _find_overruns(item: Limited, limits: ServerLimits) -> Iterator[_Measurement]:
     """Yield each size in a definition that is over its limit."""
     yield from _find_field_overruns(item, _build_limit_tree(_KINDS[type(item)]), "", limits)
     yield from (size for size in _measure_combined_sizes(item) if size.amount > limits.get_value(size.limit))
 
 
-def _find_field_overruns(value: object, node: _LimitedField, place: str, limits: ServerLimits) -> Iterator[_Overrun]:
+def _find_field_overruns(
+    value: object, node: _LimitedField, place: str, limits: ServerLimits
+) -> Iterator[_Measurement]:
     """Yield the sizes over a limit in `value` and everything in it. `node` has its limits, and `place` is its path."""
     if isinstance(value, msgspec.Struct):
         for name, child in node.children.items():
@@ -212,7 +214,7 @@ def _find_field_overruns(value: object, node: _LimitedField, place: str, limits:
 
 def _find_entry_overruns(
     entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: ServerLimits
-) -> Iterator[_Overrun]:
+) -> Iterator[_Measurement]:
     """Yield the sizes over a limit in the items of a list, or in the keys and values of a map."""
     if isinstance(entries, tuple):
         for index, item in enumerate(entries):
@@ -227,24 +229,24 @@ def _find_entry_overruns(
 
 def _check_amount(
     limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: ServerLimits
-) -> list[_Overrun]:
+) -> list[_Measurement]:
     """Return a list with one overrun if there is a limit and `amount` is above it, or else an empty list."""
-    return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.get_value(limit) else []
+    return [_Measurement(limit, amount, place, node.path)] if limit and amount > limits.get_value(limit) else []
 
 
-def _measure_combined_sizes(item: Limited) -> Iterator[_Overrun]:
+def _measure_combined_sizes(item: Limited) -> Iterator[_Measurement]:
     """Yield the sizes that depend on several fields together, whether or not they are over their limits."""
     if isinstance(item, Group):
         return
-    yield _Overrun(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
-    yield _Overrun(field_table.TOTAL_PATTERNS, _measure_patterns([item]), "/", "/")
+    yield _Measurement(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
+    yield _Measurement(field_table.TOTAL_PATTERNS, _measure_patterns([item]), "/", "/")
     if isinstance(item, Pod):
-        yield _Overrun(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
+        yield _Measurement(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
     if not isinstance(item, JobSpec):
         yield from _measure_volume_names(item)
 
 
-def _measure_volume_names(spec: RunSpec) -> Iterator[_Overrun]:
+def _measure_volume_names(spec: RunSpec) -> Iterator[_Measurement]:
     """Yield the size in bytes of the app's id plus the name of each persistent volume, whether or not it is too
     large.
     """
@@ -257,7 +259,7 @@ def _measure_volume_names(spec: RunSpec) -> Iterator[_Overrun]:
             if volume.persistent
         }
     for place, name in names.items():
-        yield _Overrun(field_table.VOLUME_NAME, len(f"{spec.id}{name}".encode(errors="replace")), place, "/volumes")
+        yield _Measurement(field_table.VOLUME_NAME, len(f"{spec.id}{name}".encode(errors="replace")), place, "/volumes")
 
 
 def _measure_patterns(items: Iterable[RunSpec | JobSpec]) -> int:

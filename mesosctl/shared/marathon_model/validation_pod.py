@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator
 
 from mesosctl.shared.marathon_model.app import EnvSecret
 from mesosctl.shared.marathon_model.errors import Violation
-from mesosctl.shared.marathon_model.field_table import LOGIN
+from mesosctl.shared.marathon_model.field_table import REGISTRY_CREDENTIALS
 from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint, PodHealthCheck, PodVolume
 from mesosctl.shared.marathon_model.validation import (
     CHECK_MINIMA,
@@ -156,7 +156,7 @@ def _validate_container(pod: Pod, container: PodContainer, path: str) -> Iterato
         if not container.image.id:
             yield Violation(f"{path}/image/id", "must not be empty")
         if container.image.pullConfig is not None:
-            yield Violation(f"{path}/image/pullConfig", LOGIN.message)
+            yield Violation(f"{path}/image/pullConfig", REGISTRY_CREDENTIALS.message)
 
     for i, endpoint in enumerate(container.endpoints):
         yield from _validate_endpoint(pod, endpoint, f"{path}/endpoints({i})")

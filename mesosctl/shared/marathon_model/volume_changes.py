@@ -25,7 +25,7 @@ VolumeSizes = Mapping[str, int]
 The parameters named `existing` have the volumes that instances really have, each with its largest size among them.
 """
 
-_COPY = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
+_COPY_ADVICE = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
 
 
 def persistent_volumes(spec: RunSpec) -> tuple[tuple[str, PersistentVolume], ...]:
@@ -72,7 +72,7 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
         )
         yield f"it is unclear which volume of {new.id} is which: it has {dropped}, and would have {added}", fix
     elif dropped:
-        yield f"{new.id} cannot drop a volume: {dropped}", f"keep it in the definition, or {_COPY}"
+        yield f"{new.id} cannot drop a volume: {dropped}", f"keep it in the definition, or {_COPY_ADVICE}"
 
     for name in sorted(before.keys() & after.keys() & existing.keys()):
         old_volume, new_volume = before[name], after[name]
@@ -80,14 +80,17 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
         protected_size = min(old_volume.size, existing[name])
         differs_beyond_size = replace(new_volume, size=old_volume.size) != old_volume
         if differs_beyond_size:
-            yield f"{subject} cannot move to another disk", f"keep its type, maxSize and constraints, or {_COPY}"
+            yield f"{subject} cannot move to another disk", f"keep its type, maxSize and constraints, or {_COPY_ADVICE}"
         elif new_volume.size < protected_size:
             yield (
                 f"{subject} cannot shrink from {protected_size} to {new_volume.size} MB",
-                f"set its size to {protected_size}, or {_COPY}",
+                f"set its size to {protected_size}, or {_COPY_ADVICE}",
             )
         elif new_volume.size > old_volume.size and new_volume.type == "mount":
-            yield f"{subject} is a whole mount disk, and cannot grow", f"keep its size at {old_volume.size}, or {_COPY}"
+            yield (
+                f"{subject} is a whole mount disk, and cannot grow",
+                f"keep its size at {old_volume.size}, or {_COPY_ADVICE}",
+            )
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:

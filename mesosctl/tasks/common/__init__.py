@@ -103,7 +103,7 @@ def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
     return tuple(f"{login.username}:{login.password.reveal()}" for login in logins)
 
 
-def has_made_login(cluster: Cluster) -> bool:
+def has_generated_credentials(cluster: Cluster) -> bool:
     """Return whether the ZooKeeper credentials are those that mesosctl generated for a secured cluster."""
     login = cluster.zookeeper.credentials
     # The vault holds the generated certificates and passwords.

@@ -18,14 +18,14 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, Block, Command, File, FileReverted, Link, Resource, SettingLine
 from mesosctl.templates.filters import sh
 
-KEPT = f"{STATE_DIR}/former"
-SHARED = "-"
+BACKUP_DIR = f"{STATE_DIR}/former"
+NO_SERVICE = "-"
 """In the list of saved files, this marks a file that belongs to no particular service."""
 
 
 def kept_copy(path: str) -> str:
     """Return the path on the host at which the saved copy of a file is kept."""
-    return f"{KEPT}/files/{path.replace('/', '%')}"
+    return f"{BACKUP_DIR}/files/{path.replace('/', '%')}"
 
 
 def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
@@ -38,11 +38,11 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
     for resource in resources:
         if not isinstance(resource, File | FileReverted | Link | Block | SettingLine | Archive):
             continue
-        if isinstance(resource, Archive) and not _replaces(resource, facts):
+        if isinstance(resource, Archive) and not _replaces_other_archive(resource, facts):
             continue
         # `apt-lists` is no service. It asks for a refresh of the package lists.
         services = [name for name in resource.notify if name != "apt-lists"]
-        services_by_path.setdefault(resource.path, ",".join(services) or SHARED)
+        services_by_path.setdefault(resource.path, ",".join(services) or NO_SERVICE)
 
     paths_with_services = " ".join(f"{path}:{services}" for path, services in services_by_path.items())
     versions = " ".join(f"{name}={version}" for name, version in packages.items())
@@ -50,7 +50,7 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
     return Command(name="backup of the current version", check=f"{script}former_complete", apply=f"{script}former_keep")
 
 
-def _replaces(archive: Archive, facts: Facts) -> bool:
+def _replaces_other_archive(archive: Archive, facts: Facts) -> bool:
     """Return whether an archive would replace a different one that is unpacked at the same path."""
     # `facts.releases` has the path and the checksum of each archive that is unpacked on the host.
     return any(path == archive.path and sha256 != archive.sha256 for path, sha256 in facts.releases)
@@ -68,7 +68,7 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
         apply = f"{script}former_bring_back {sh(service)}"
         return Command(name=name, check=check, apply=apply, notify=notify)
 
-    shared = command("previous files of the start scripts", SHARED, ())
+    shared = command("previous files of the start scripts", NO_SERVICE, ())
     return [*(command(f"previous files of {name}", name, (name,)) for name in services), shared]
 
 
@@ -79,8 +79,8 @@ def make_discard_command() -> Command:
     """
     return Command(
         name="removal of the files kept for a rollback",
-        check=f"[ ! -e {KEPT} ]",
-        apply=f"rm -f {KEPT}/paths && rm -rf {KEPT}",
+        check=f"[ ! -e {BACKUP_DIR} ]",
+        apply=f"rm -f {BACKUP_DIR}/paths && rm -rf {BACKUP_DIR}",
     )
 
 

@@ -21,7 +21,7 @@ from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracket_ipv6
 
-_MOST_WILDCARDS = 16
+_MAX_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
@@ -186,7 +186,7 @@ def _to_wildcards(network: Network) -> list[str]:
     whole_bytes = max(1, math.ceil(network.prefixlen / 8))
     rounded_prefix = whole_bytes * 8
     pattern_count = 2 ** (rounded_prefix - network.prefixlen)
-    if pattern_count > _MOST_WILDCARDS:
+    if pattern_count > _MAX_WILDCARDS:
         return []
 
     wildcard = ".*" if whole_bytes < 4 else ""

@@ -19,7 +19,7 @@ from mesosctl.support.text import printable
 from mesosctl.tasks.common.local_http import unpack_json_object
 
 CAUSE = "set-aside"
-_SHOWN_CHARACTERS = 80
+_MAX_SHOWN_ID_LENGTH = 80
 
 
 def parse_items(word: str) -> tuple[SetAside, ...]:
@@ -36,7 +36,7 @@ def parse_items(word: str) -> tuple[SetAside, ...]:
 def make_problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[Problem]:
     """Yield a problem for each item. `fix` returns the advice on how to repair or delete an item."""
     for item in items:
-        name = item.id if len(item.id) <= _SHOWN_CHARACTERS else f"{item.id[:_SHOWN_CHARACTERS]}…"
+        name = item.id if len(item.id) <= _MAX_SHOWN_ID_LENGTH else f"{item.id[:_MAX_SHOWN_ID_LENGTH]}…"
         message = printable(f"the {item.kind} {name} is set aside: {item.reason}")
         yield Problem(CAUSE, (), message, printable(fix(item)), title="a stored item is set aside")
 

@@ -30,9 +30,9 @@ POOLS = (
     *IPv4Network("192.168.0.0/16").subnets(new_prefix=20),
 )
 """The networks that Docker tries, in its order."""
-DEVICE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
+BRIDGE_DEVICE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
 """Matches the names of the network interfaces that Docker creates for its bridges."""
-OWN_CHOICE = ("bip", "bridge", "fixed-cidr", "default-address-pools")
+BRIDGE_SETTINGS = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 """If daemon.json has any of these settings, the operator has chosen the bridge's network."""
 
 
@@ -62,7 +62,7 @@ def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
     interfere: the engine already runs, the operator has chosen the network, or the settings cannot be read.
     """
     settings = _read_settings(facts)
-    if facts.docker_engine.running or settings is None or any(key in settings for key in OWN_CHOICE):
+    if facts.docker_engine.running or settings is None or any(key in settings for key in BRIDGE_SETTINGS):
         return None
     if not find_hidden_addresses(cluster, facts):
         return None
@@ -94,14 +94,14 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
 def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
     """Return the networks of Docker's bridges. If the engine is not running, return those that it may take."""
     if facts.docker_engine.running:
-        return [route.network for route in facts.network.routes if DEVICE.fullmatch(route.device)]
+        return [route.network for route in facts.network.routes if BRIDGE_DEVICE.fullmatch(route.device)]
 
     settings = _read_settings(facts)
     # Without any address in the facts, nothing is known about the host's network.
     if settings is None or not facts.network.addresses:
         return []
 
-    if any(key in settings for key in OWN_CHOICE):
+    if any(key in settings for key in BRIDGE_SETTINGS):
         try:
             return [IPv4Interface(settings["bip"]).network]
         except (KeyError, ValueError):
@@ -121,7 +121,7 @@ def _find_free_pool(pools: Iterable[IPv4Network], routes: list[IpRoute]) -> IPv4
 
 def _list_host_routes(facts: Facts) -> list[IpRoute]:
     """Return the host's routes, except those of Docker's own bridges."""
-    return [route for route in facts.network.routes if not DEVICE.fullmatch(route.device)]
+    return [route for route in facts.network.routes if not BRIDGE_DEVICE.fullmatch(route.device)]
 
 
 def _list_direct_routes(facts: Facts) -> list[IpRoute]:

@@ -31,10 +31,10 @@ from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
-RECORD = f"{STATE_DIR}/docker-live-restore"
+MARKER_FILE = f"{STATE_DIR}/docker-live-restore"
 """The marker file that exists while the live-restore key in daemon.json is one that mesosctl has added."""
 DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
-SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
+SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
 
 class DropIn(NamedTuple):
@@ -74,7 +74,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         check=f"{preamble}is_settled_for_good",
         apply=f"{preamble}turn_on_for_good",
         revert=f"{preamble}remove_own_setting",
-        revert_if=f"[ -e {RECORD} ]",
+        revert_if=f"[ -e {MARKER_FILE} ]",
     )
     return [*_build_shutdown_resources(facts), setting]
 
@@ -109,11 +109,11 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
         return []
 
     engine = facts.docker_engine
-    values = Shutdown(record=RECORD, config=engine.config, docker=engine.client or "docker")
+    values = Shutdown(record=MARKER_FILE, config=engine.config, docker=engine.client or "docker")
     return [
         _build_daemon_reload_for_reset(engine),
-        File(path=SCRIPT, content=render(SCRIPT, values), reread_by=(engine.service,)),
-        File(path=DROP_IN, content=render(DROP_IN, DropIn(SCRIPT))),
+        File(path=SHUTDOWN_SCRIPT, content=render(SHUTDOWN_SCRIPT, values), reread_by=(engine.service,)),
+        File(path=DROP_IN, content=render(DROP_IN, DropIn(SHUTDOWN_SCRIPT))),
         _build_daemon_reload(engine),
     ]
 
@@ -125,11 +125,11 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
     if engine.has_own_live_restore:
         remove = f"{_build_preamble(engine)}remove_own_setting"
         name = f"removal of {_describe_setting(engine)}"
-        is_ours = f"[ -e {RECORD} ]"
+        is_ours = f"[ -e {MARKER_FILE} ]"
         desired.append(Command(name=name, check=f"! {is_ours}", apply=remove, revert=remove, revert_if=is_ours))
 
     # `ownership.paths` are the files that mesosctl has written on the host.
-    if files := [FileReverted(path=path) for path in (DROP_IN, SCRIPT) if path in facts.ownership.paths]:
+    if files := [FileReverted(path=path) for path in (DROP_IN, SHUTDOWN_SCRIPT) if path in facts.ownership.paths]:
         desired += [_build_daemon_reload_for_reset(engine), *files, _build_daemon_reload(engine)]
     return desired
 
@@ -165,7 +165,7 @@ def _build_daemon_reload_for_reset(engine: DockerFacts) -> Command:
 
 def _build_drop_in_test(engine: DockerFacts) -> str:
     """Return a shell test of whether systemd has loaded the drop-in."""
-    return f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SCRIPT}"
+    return f"systemctl show -p ExecStop {sh(engine.service)}.service | grep -qF {SHUTDOWN_SCRIPT}"
 
 
 def _describe_setting(engine: DockerFacts) -> str:

@@ -33,9 +33,9 @@ from mesosctl.tasks.docker import bridge, daemon_json, live_restore, restart
 from mesosctl.tasks.docker.repository import choose_engine_source
 from mesosctl.templates.filters import sh
 
-SETTING = "registry-mirrors"
-HUB = "docker.io"
-AUTHORITY = "/etc/docker/certs.d/{}/mesosctl.crt"
+MIRRORS_KEY = "registry-mirrors"
+DOCKER_HUB = "docker.io"
+CA_PATH_TEMPLATE = "/etc/docker/certs.d/{}/mesosctl.crt"
 """The path of a registry's CA certificates, with a placeholder for the registry.
 
 Docker reads every `.crt` file in that folder at each pull, so the operator's own `ca.crt` can stay next to this one.
@@ -45,7 +45,7 @@ Docker reads every `.crt` file in that folder at each pull, so the operator's ow
 def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
     pem_by_path = _collect_ca_certificates(cluster)
-    ca_path_pattern = re.compile(AUTHORITY.format("[^/]+"))
+    ca_path_pattern = re.compile(CA_PATH_TEMPLATE.format("[^/]+"))
     # `ownership.paths` are the files that mesosctl has written on the host.
     managed_paths = filter(ca_path_pattern.fullmatch, sorted(facts.ownership.paths))
     return [
@@ -65,11 +65,11 @@ def _collect_ca_certificates(cluster: Cluster) -> dict[str, str]:
 
     # With containerd's image store, the default since Docker 29, a mirror is verified with the CAs of Docker Hub. So
     # the mirrors' CAs are added to the file for Docker Hub.
-    hub_and_mirrors = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
+    hub_and_mirrors = (DOCKER_HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
     if trusted := dict.fromkeys(pems[registry] for registry in hub_and_mirrors if registry in pems):
-        pems[HUB] = "".join(trusted)
+        pems[DOCKER_HUB] = "".join(trusted)
 
-    return {AUTHORITY.format(registry): pem for registry, pem in pems.items()}
+    return {CA_PATH_TEMPLATE.format(registry): pem for registry, pem in pems.items()}
 
 
 def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
@@ -142,9 +142,9 @@ def _find_settings_error(engine: DockerFacts) -> str:
     """Return what is wrong with daemon.json or with its list of mirrors, or "" if both are valid."""
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
         return syntax_error
-    listed = daemon_json.parse(engine.settings).get(SETTING) or []
+    listed = daemon_json.parse(engine.settings).get(MIRRORS_KEY) or []
     is_list = isinstance(listed, list) and all(isinstance(address, str) for address in listed)
-    return "" if is_list else f"{SETTING} is not a list of addresses"
+    return "" if is_list else f"{MIRRORS_KEY} is not a list of addresses"
 
 
 def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
@@ -154,7 +154,7 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
     those that it has added earlier. The declared mirrors are listed before the operator's own.
     """
     settings = daemon_json.parse(text)
-    current_mirrors: list[str] = settings.get(SETTING) or []
+    current_mirrors: list[str] = settings.get(MIRRORS_KEY) or []
     operator_mirrors = [address for address in current_mirrors if address not in recorded]
     operator_urls = {address.rstrip("/") for address in operator_mirrors}
     own_mirrors = [address for address in declared if address not in operator_urls]
@@ -165,13 +165,13 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
 
     # A running daemon keeps a setting that has been removed from the file. So it first reloads `to_reload`, which has
     # the key even if the list is empty. `after` is the file's final content.
-    to_reload = format_json(settings | {SETTING: all_mirrors})
+    to_reload = format_json(settings | {MIRRORS_KEY: all_mirrors})
     if all_mirrors == current_mirrors:
         after = text
     elif all_mirrors:
         after = to_reload
     else:
-        after = format_json({key: value for key, value in settings.items() if key != SETTING})
+        after = format_json({key: value for key, value in settings.items() if key != MIRRORS_KEY})
 
     # The mirrors as `docker info` lists them once the daemon has reloaded the file.
     in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in all_mirrors))

@@ -27,9 +27,9 @@ from mesosctl.templates.filters import sh
 
 TITLE = "Docker repository"
 
-SOURCES = "/etc/apt/sources.list.d/docker.list"
-KEY = "/etc/apt/keyrings/docker.asc"
-REPO = "/etc/yum.repos.d/docker-ce.repo"
+APT_SOURCES_FILE = "/etc/apt/sources.list.d/docker.list"
+APT_KEY_FILE = "/etc/apt/keyrings/docker.asc"
+YUM_REPO_FILE = "/etc/yum.repos.d/docker-ce.repo"
 
 
 class AptEntry(NamedTuple):
@@ -96,12 +96,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     if facts.package_manager == "apt":
         if not needs_repository:
-            return [FileReverted(path=SOURCES, notify=("apt-lists",))]
+            return [FileReverted(path=APT_SOURCES_FILE, notify=("apt-lists",))]
         return _build_apt_resources(cluster, facts)
 
     if facts.package_manager in ("dnf", "yum"):
         if not needs_repository:
-            return [FileReverted(path=REPO)]
+            return [FileReverted(path=YUM_REPO_FILE)]
         return [_build_yum_repo_file(cluster, facts), *_warn_about_outdated_folder(cluster, facts)]
     return []
 
@@ -191,24 +191,24 @@ def _build_apt_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resources that add the repository to apt: CA certificates, the signing key and the source."""
     address = _apt_address(cluster, facts)
     _, key = locate_repository_and_key(cluster, facts)
-    content = render(SOURCES, AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
+    content = render(APT_SOURCES_FILE, AptEntry(APT_KEY_FILE, address, facts.os_codename, cluster.docker.channel))
     return [
         Packages(names=("ca-certificates",), manager="apt", proxy=list_package_manager_variables(cluster)),
         install_signing_key(
             cluster,
             "signing key of Docker's repository",
             address=key,
-            path=KEY,
-            revert=f"grep -rqsF {KEY} /etc/apt/sources.list /etc/apt/sources.list.d || rm -f {KEY}",
+            path=APT_KEY_FILE,
+            revert=f"grep -rqsF {APT_KEY_FILE} /etc/apt/sources.list /etc/apt/sources.list.d || rm -f {APT_KEY_FILE}",
         ),
-        File(path=SOURCES, content=content, notify=("apt-lists",)),
+        File(path=APT_SOURCES_FILE, content=content, notify=("apt-lists",)),
     ]
 
 
 def _build_yum_repo_file(cluster: Cluster, facts: Facts) -> File:
     address, key = locate_repository_and_key(cluster, facts)
     values = YumRepository(address, cluster.docker.channel, key, _bypasses_proxy(cluster))
-    return File(path=REPO, content=render(REPO, values))
+    return File(path=YUM_REPO_FILE, content=render(YUM_REPO_FILE, values))
 
 
 def _bypasses_proxy(cluster: Cluster) -> bool:

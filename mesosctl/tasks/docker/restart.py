@@ -27,7 +27,7 @@ from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.docker import containers, daemon_json
 from mesosctl.templates.filters import sh
 
-AGENT = runtime_programs.AGENT.service
+AGENT_SERVICE = runtime_programs.AGENT.service
 TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
@@ -83,8 +83,10 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
     starts the agent again.
     """
     # A "stranger" is a service that runs on the host, but was not started by mesosctl.
-    is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
-    preamble += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
+    is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.strangers
+    preamble += (
+        f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
+    )
     return [
         AroundRestart(name=TASKS_RESTART, check=f"{preamble}! due || tasks_held", apply=f"{preamble}hold_tasks"),
         service,

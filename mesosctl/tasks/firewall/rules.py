@@ -22,7 +22,7 @@ from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
 from mesosctl.tasks.ports import Port
 
-_SHOWN = 4
+_MAX_LISTED_SOURCES = 4
 """How many source addresses a summary lists for a port before it says "and N more"."""
 
 
@@ -219,6 +219,6 @@ def summarize_rules(rules: Iterable[FirewallRule]) -> str:
 
     parts: list[str] = []
     for admitted, spans in spans_by_sources.items():
-        remainder = f" and {len(admitted) - _SHOWN} more" if len(admitted) > _SHOWN else ""
-        parts.append(f"{', '.join(spans)} for {', '.join(admitted[:_SHOWN])}" + remainder)
+        remainder = f" and {len(admitted) - _MAX_LISTED_SOURCES} more" if len(admitted) > _MAX_LISTED_SOURCES else ""
+        parts.append(f"{', '.join(spans)} for {', '.join(admitted[:_MAX_LISTED_SOURCES])}" + remainder)
     return "; ".join(parts)

@@ -22,7 +22,7 @@ from mesosctl.tasks.sections.ingress import Acme, Ingress
 
 CAUSE = "acme"
 """The id of the problems that this module reports."""
-_SHOWN = 3
+_MAX_REPORTED_REASONS = 3
 """How many different failure reasons get a message of their own."""
 _RETRY = "To retry now: mesosctl exec --limit ingress systemctl reload mesos-ingress"
 _FIXES = {
@@ -94,13 +94,13 @@ def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Pr
             by_reason.setdefault(certificate.reason, []).append(certificate)
 
     groups = list(by_reason.values())
-    for first, *others in groups[:_SHOWN]:
+    for first, *others in groups[:_MAX_REPORTED_REASONS]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_describe_certificate(first)}{also}: {first.reason}; next attempt at {retry}"
         yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
 
-    if remaining_names := sum(len(group) for group in groups[_SHOWN:]):
+    if remaining_names := sum(len(group) for group in groups[_MAX_REPORTED_REASONS:]):
         message = f"the orders for {plural(remaining_names, 'other name')} have failed too"
         yield Problem(CAUSE, (), message, "mesosctl status --output json lists them")
 

@@ -27,7 +27,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 PORT_IN_USE = "service-port-in-use"
-_SHOWN_PROBLEMS = 3
+_MAX_SHOWN_PROBLEMS = 3
 
 
 @frozen(kw_only=True)
@@ -97,8 +97,8 @@ class IngressHealth:
             certified = self.acme_names - len(self.acme_missing)
             details.append(f"ACME certificates for {certified} of {plural(self.acme_names, 'name')}")
 
-        details += map(printable, self.problems[:_SHOWN_PROBLEMS])
-        more = len(self.problems) - _SHOWN_PROBLEMS
+        details += map(printable, self.problems[:_MAX_SHOWN_PROBLEMS])
+        more = len(self.problems) - _MAX_SHOWN_PROBLEMS
         if more > 0:
             details.append(f"{more} more in status --output json")
         return Description.from_health(self.healthy, *details, missing=self.missing, trouble=self.trouble)
@@ -145,7 +145,7 @@ def find_host_problems(state: IngressState) -> Iterator[Problem]:
 
     An occupied port counts as a problem of the host, because nothing is wrong with the app's definition.
     """
-    for busy in state.busy_ports[:_SHOWN_PROBLEMS]:
+    for busy in state.busy_ports[:_MAX_SHOWN_PROBLEMS]:
         yield Problem(
             PORT_IN_USE,
             (),

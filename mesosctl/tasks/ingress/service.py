@@ -48,7 +48,7 @@ PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
 """A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 """What the controller writes into its data directory. mesosctl never deletes anything else there."""
-_OLDEST = {"debian": 12, "ubuntu": 22, "redhat": 9}
+_OLDEST_OS_RELEASES = {"debian": 12, "ubuntu": 22, "redhat": 9}
 """The oldest release of each distribution that has HAProxy 2.4 or later."""
 
 
@@ -190,7 +190,7 @@ def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
 def can_run_haproxy(facts: Facts) -> bool:
     """Return whether the host has systemd, and an OS release that is not known to lack HAProxy 2.4."""
     release = re.match(r"\d+", facts.os_version)
-    oldest = _OLDEST.get("redhat" if facts.family == "redhat" else facts.os_id, 0)
+    oldest = _OLDEST_OS_RELEASES.get("redhat" if facts.family == "redhat" else facts.os_id, 0)
     is_too_old = release is not None and int(release[0]) < oldest
     return facts.init == "systemd" and not is_too_old
 

@@ -41,8 +41,8 @@ from mesosctl.tasks.status import (
     select_role_statuses,
 )
 
-_APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
-_TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
+_APP_COUNT_METRICS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
+_TASK_COUNT_METRICS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
 """These two tuples each have the name of a metric before Marathon 1.7, and its name since then."""
 
 
@@ -124,12 +124,13 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     `tell KEY VALUE` prints a value for `parse_status`, and `metrics PATTERN` prints the matching metrics. Before that,
     `sed` replaces each `{"value": N}` with N. `pack_output` compresses a response into one word.
     """
+    metric_patterns = " ".join(f"-e {name}" for name in (*_APP_COUNT_METRICS, *_TASK_COUNT_METRICS))
     return f"""\
 _standing=$({service.build_role_query(cluster, host)})
 tell marathon "$_standing"
 if [ "$_standing" = leader ]; then
 	{service.build_metrics_query(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
-		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {" ".join(f"-e {name}" for name in (*_APPS, *_TASKS))}
+		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {metric_patterns}
 	tell diagnoses "$({pack_output(service.build_diagnoses_query(cluster, host))})"
 	tell marathon_set_aside "$({pack_output(service.build_set_aside_query(cluster, host))})"
 fi
@@ -144,8 +145,8 @@ def parse_status(answer: PrintedValues) -> MarathonState:
         # A Marathon reports the metric under only one of its names.
         return int(max(metrics.get(name, 0) for name in names))
 
-    apps = read_count(_APPS)
-    tasks = read_count(_TASKS)
+    apps = read_count(_APP_COUNT_METRICS)
+    tasks = read_count(_TASK_COUNT_METRICS)
     return MarathonState(
         standing=answer.first("marathon"),
         apps=apps,

@@ -19,10 +19,10 @@ from mesosctl.tasks.marathon.service import get_framework_name
 from mesosctl.tasks.mesos import service as mesos_service
 from mesosctl.templates.filters import sh
 
-FLAG = "mesos_authentication_principal"
-WAIT = 120
+PRINCIPAL_FLAG = "mesos_authentication_principal"
+REGISTRATION_TIMEOUT = 120
 """How many seconds to wait for Marathon to register."""
-_FRAMEWORKS = (
+_ONE_LINE_PER_FRAMEWORK = (
     r"""sed -e 's/"completed_frameworks"/\n&/' -e 's/{"id":"/\n&/g' | """
     """sed '/^"completed_frameworks"/,$d' | grep '"failover_timeout"'"""
 )
@@ -32,7 +32,7 @@ _FRAMEWORKS = (
 def get_declared_principal(cluster: Cluster) -> str:
     """Return the principal that the inventory gives to Marathon, or "" if it gives none."""
     hosts = cluster.with_role(Role.MARATHON)
-    return build_marathon_flags(cluster, hosts[0]).get(FLAG, "") if hosts else ""
+    return build_marathon_flags(cluster, hosts[0]).get(PRINCIPAL_FLAG, "") if hosts else ""
 
 
 def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
@@ -41,7 +41,7 @@ def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str |
     The result is "" if that Marathon ran without a principal.
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
-    principals = {marathon.flags.get(FLAG, "") for marathon in marathons if marathon and marathon.started}
+    principals = {marathon.flags.get(PRINCIPAL_FLAG, "") for marathon in marathons if marathon and marathon.started}
     former_principals = principals - {get_declared_principal(cluster)}
     return min(former_principals, default=None)
 
@@ -73,14 +73,14 @@ def build_registration_wait(cluster: Cluster, host: Host) -> Command:
     return Command(
         name="Marathon is registered",
         check=check,
-        apply=f"for _ in $(seq {WAIT}); do ! {{ {check}; }} || exit 0; sleep 1; done; exit 1",
+        apply=f"for _ in $(seq {REGISTRATION_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done; exit 1",
     )
 
 
 def _build_framework_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints a line for each framework with Marathon's name on the host's master."""
     name = f'"name":{json.dumps(get_framework_name(cluster))}'
-    return f"{mesos_service.build_frameworks_query(cluster, host)} | {_FRAMEWORKS} | grep -F {sh(name)}"
+    return f"{mesos_service.build_frameworks_query(cluster, host)} | {_ONE_LINE_PER_FRAMEWORK} | grep -F {sh(name)}"
 
 
 def _build_principal_filter(cluster: Cluster) -> str:

@@ -23,7 +23,7 @@ TITLE = "Marathon's service"
 
 READY_TIMEOUT = 300
 """How many seconds a started Marathon may take until it knows a leader."""
-_CREDENTIAL = make_basic_auth_command('"$MARATHON_HTTP_CREDENTIALS"')
+_SET_AUTH_HEADER = make_basic_auth_command('"$MARATHON_HTTP_CREDENTIALS"')
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -101,5 +101,5 @@ def build_get_command(cluster: Cluster, host: Host, path: str) -> str:
         str(cluster.marathon.client_port),
         path,
         tls=tls,
-        credential=f". {file}; {_CREDENTIAL}" if "http_credentials" in flags else "",
+        credential=f". {file}; {_SET_AUTH_HEADER}" if "http_credentials" in flags else "",
     )

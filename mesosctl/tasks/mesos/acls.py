@@ -21,8 +21,8 @@ from mesosctl.tasks.mesos import logins
 
 # Each of these three tables has the actions of one kind of account, each with the ACL field that holds its objects.
 # Actions on containers are missing. Agents authorize those, and they do not know the restricted principals anyway.
-_OF_AGENTS = {"register_agents": "agents"}
-_OF_FRAMEWORKS = {
+_AGENT_ACTIONS = {"register_agents": "agents"}
+_FRAMEWORK_ACTIONS = {
     "create_volumes": "roles",
     "destroy_volumes": "creator_principals",
     "register_frameworks": "roles",
@@ -32,7 +32,7 @@ _OF_FRAMEWORKS = {
     "teardown_frameworks": "framework_principals",
     "unreserve_resources": "reserver_principals",
 }
-_OF_ADMINISTRATORS = {
+_ADMIN_ACTIONS = {
     "access_mesos_logs": "logs",
     "access_sandboxes": "users",
     "deactivate_agents": "agents",
@@ -50,7 +50,7 @@ _OF_ADMINISTRATORS = {
     "view_frameworks": "users",
     "view_tasks": "users",
 }
-_DENIED = {"agent": _OF_ADMINISTRATORS | _OF_FRAMEWORKS, "framework": _OF_ADMINISTRATORS | _OF_AGENTS}
+_DENIED = {"agent": _ADMIN_ACTIONS | _FRAMEWORK_ACTIONS, "framework": _ADMIN_ACTIONS | _AGENT_ACTIONS}
 """The actions that are denied to each kind of account."""
 
 

@@ -17,7 +17,7 @@ from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
 from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import SHOWN, printable
+from mesosctl.support.text import MAX_LISTED_NAMES, printable
 from mesosctl.tasks.common import runtime_programs, set_aside
 from mesosctl.tasks.common.local_http import pack_output
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -69,7 +69,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [service.agent_service(cluster, host, facts)] if host.has(Role.AGENT) else []
 
 
-def _end_tasks(facts: Facts) -> list[Resource]:
+def _build_task_stopper(facts: Facts) -> list[Resource]:
     """Return the resource that stops the agent's tasks.
 
     `reset` uninstalls a host by running the `revert` of resources. This resource exists only for that, and is never
@@ -124,7 +124,7 @@ def suggest_starting_docker(hosts: Sequence[str]) -> str:
 
     It lists only the first few hosts.
     """
-    return f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
+    return f"mesosctl exec --limit {','.join(hosts[:MAX_LISTED_NAMES])} -- systemctl start docker"
 
 
 def _find_problems(state: AgentState) -> Iterator[Problem]:
@@ -176,7 +176,7 @@ COMPONENT = Component(
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     address=service.agent_address,
     open_to_all=_describe_open_access,
-    before_reset=_end_tasks,
+    before_reset=_build_task_stopper,
     probe=Probe(
         key="registered", ask=_build_status_script, read=_parse_status, problems=_find_problems, document=_is_registered
     ),

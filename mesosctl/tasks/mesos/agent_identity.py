@@ -9,7 +9,8 @@ Mesos).
 An agent that cannot accept its new flags must be "renewed": it forgets its id, and registers as a new agent.
 `safety_checks/agents.py` allows that only if nothing is lost.
 
-`Facts` are what the host has reported about itself. They include the agent's current configuration, as a `Configured`.
+`Facts` are what the host has reported about itself. They include the agent's current configuration, as a
+`ServiceConfiguration`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from enum import Enum, auto
 from typing import Literal, NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, Resource
@@ -31,8 +32,8 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, offered
 from mesosctl.templates.filters import sh
 
-POLICY = "reconfiguration_policy"
-DETECTED = ("cpus", "mem", "disk", "ports")
+POLICY_FLAG = "reconfiguration_policy"
+DETECTED_RESOURCES = ("cpus", "mem", "disk", "ports")
 """The resources whose amounts an agent detects itself if its flags do not set them."""
 
 
@@ -111,11 +112,11 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
         )
 
-    if former_name := _find_binding_name(cluster, facts, flags):
+    if former_name := _find_refused_rename(cluster, facts, flags):
         reason = f"it has a new name and a new address, so the masters would not take it for {former_name}"
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
-    takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
+    takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY_FLAG not in flags
     # `rejected` means that the agent already refuses to start, so its current flags are not those that it registered
     # with. The new flags may be just what lets it start again, so an agent with tasks or volumes is not renewed.
     if current.rejected:
@@ -129,7 +130,7 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
     return _apply_policy(current, flags)
 
 
-def _find_binding_name(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
+def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
     """Return the agent's old name if the masters would refuse its id under the name in `flags`, or else "".
 
     The masters let an agent with its own credential change its name only if its address stays the same, and is not a
@@ -167,7 +168,7 @@ def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str],
     return ""
 
 
-def _apply_policy(current: Configured, flags: Mapping[str, str]) -> Reconfiguration:
+def _apply_policy(current: ServiceConfiguration, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
     changes = compare_flags(current.flags, flags)
     old_role = current.flags.get("default_role", "*")
@@ -176,7 +177,7 @@ def _apply_policy(current: Configured, flags: Mapping[str, str]) -> Reconfigurat
     if current.runtime == "apache" and old_role != new_role:
         changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
 
-    refused = changes.other if flags.get(POLICY) == "additive" else changes.all
+    refused = changes.other if flags.get(POLICY_FLAG) == "additive" else changes.all
     if not refused:
         return Reconfiguration(Fate.STAYS)
     return Reconfiguration(Fate.RENEWED, "; ".join(map(str, refused)), may_be_additive=not changes.other)
@@ -221,7 +222,7 @@ def list_reserved_disks(facts: Facts) -> list[str]:
     return [disk for disk in disks if any(disk in path for path in paths)]
 
 
-def find_clone_source(cluster: Cluster, host: Host, agent: Configured) -> str:
+def find_clone_source(cluster: Cluster, host: Host, agent: ServiceConfiguration) -> str:
     """Return the name of the host from which this one seems to be cloned, or "".
 
     That is the case if the agent's current configuration has the host name of another agent in the inventory.
@@ -258,7 +259,7 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
         if old == new or is_same_number:
             continue
 
-        is_left_to_detection = is_resource and name in DETECTED and not (old and new)
+        is_left_to_detection = is_resource and name in DETECTED_RESOURCES and not (old and new)
         has_only_grown = _ranges_lie_within(old, new) or (is_resource and _is_at_most(old, new))
         if is_left_to_detection:
             group = changes.unknown

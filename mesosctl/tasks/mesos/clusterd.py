@@ -15,12 +15,12 @@ from mesosctl.model.distribution import Clusterd, MesosKind, MesosPackages
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory
 
-SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
+SUPPORTED_APT_SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
 """The OS releases with apt for which Clusterd's build declares its dependencies."""
 _WITHOUT_NSS = ("debian", "13"), ("ubuntu", "24.04"), ("ubuntu", "26.04")
 """The OS releases that no longer have libcurl3-nss."""
 
-_FLAGS = {"systemd_enable_support": "false"}
+_SYSTEMD_FLAGS = {"systemd_enable_support": "false"}
 """Without this flag, the agent looks for systemd's cgroup v1 hierarchy, and exits.
 
 The agent's systemd unit already ensures that executors outlive the agent.
@@ -96,7 +96,7 @@ def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
 
 def build_agent_flags(cluster: Cluster) -> dict[str, str]:
     """Return the agent flags whose defaults do not work in Clusterd, or {} unless the inventory selects Clusterd."""
-    return _FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
+    return _SYSTEMD_FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
 
 
 def list_directories(cluster: Cluster, host: Host) -> list[Directory]:
@@ -107,7 +107,7 @@ def list_directories(cluster: Cluster, host: Host) -> list[Directory]:
 def list_missing_flags(cluster: Cluster, host: Host) -> list[str]:
     """Return the flags that a preinstalled Clusterd needs, and that the inventory does not set."""
     agent = cluster.agent(host)
-    needed = _FLAGS | (_DOCKER_FLAGS if "docker" in agent.containerizers else {})
+    needed = _SYSTEMD_FLAGS | (_DOCKER_FLAGS if "docker" in agent.containerizers else {})
     return [flag for flag in needed if flag not in {*build_agent_flags(cluster), *agent.flags}]
 
 
@@ -122,8 +122,10 @@ def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Proble
         return
 
     is_installed = bool(facts.mesos.present.get("mesos-master"))
-    if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not is_installed:
-        known = " and ".join(f"{name.title()} {', '.join(releases)}" for name, releases in SYSTEMS.items())
+    if facts.os_version not in SUPPORTED_APT_SYSTEMS.get(facts.os_id, ()) and not is_installed:
+        known = " and ".join(
+            f"{name.title()} {', '.join(releases)}" for name, releases in SUPPORTED_APT_SYSTEMS.items()
+        )
         yield Problem(
             "clusterd-system",
             (host.name,),

@@ -79,10 +79,10 @@ READ_BY = {
     **security.READ_BY,
 }
 """The services that read each file when they start, and so must restart when it changes."""
-REREAD = ("browser-hosts", security.REVOKED)
+RELOADED_FILES = ("browser-hosts", security.REVOKED)
 """The files that the programs of mesosctl's own runtime reload when they change, without a restart."""
 
-SECRET = security.SECRET | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
+SECRET_FILES = security.SECRET_FILES | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
 """The files that hold keys or passwords."""
 
 
@@ -136,8 +136,8 @@ def _build_file_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Re
                 content=needed[name].content,
                 mode=needed[name].mode,
                 notify=readers,
-                reread_by=services if name in REREAD else (),
-                secret=name in SECRET,
+                reread_by=services if name in RELOADED_FILES else (),
+                secret=name in SECRET_FILES,
             )
         )
     return desired
@@ -162,7 +162,7 @@ def _render_needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str
     for name, content in _render_login_files(cluster, host).items():
         files[name] = ConfigurationFile(content, "0600")
     for name, content in security.files(cluster, host).items():
-        files[name] = ConfigurationFile(content, "0644" if name in security.PUBLIC else "0600")
+        files[name] = ConfigurationFile(content, "0644" if name in security.PUBLIC_FILES else "0600")
     return files
 
 

@@ -27,12 +27,12 @@ KEY = "executor_key.pem"
 TRUSTED = "agent_ca.pem"
 """The name of the agent's CA file, which has the cluster's CAs plus the executors' certificate."""
 
-_IS_MADE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
+_HAS_CERTIFICATE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
 """A shell test of whether the key exists, and the certificate is valid for the host's address.
 
 `{question}` is the option of openssl that checks the address.
 """
-_MAKE = """\
+_CREATE_CERTIFICATE = """\
 record {notes[0]} && record {notes[1]} && record {notes[2]} || exit
 names=$(openssl x509 -in certificate.pem -noout -text | sed -n '/Subject Alternative Name/{{n;p;}}' | tr , '\\n' |
 	sed -n -e 's/^ *DNS:/DNS:/p' -e 's/^ *IP Address:/IP:/p')
@@ -46,9 +46,9 @@ chmod 644 {key}.new {certificate}.new && mv {key}.new {key} && mv {certificate}.
 The certificate gets the same names as the host's own certificate.pem, by which the masters know the agent. `record`
 first adds the three files (`{notes}`) to the host's manifest, the list of what mesosctl has created.
 """
-_TRUSTS = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
+_HAS_CA_FILE = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
 """A shell test of whether the agent's CA file is up to date. `_WRITE_CA_FILE` writes that file."""
-_TRUST = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
+_WRITE_CA_FILE = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 
 def build_agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
@@ -106,11 +106,11 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
         "question": f"{check_option} {sh(host.address)}",
     }
 
-    has_certificate = _IS_MADE.format(**placeholders)
-    create_certificate = _MAKE.format(**placeholders)
+    has_certificate = _HAS_CERTIFICATE.format(**placeholders)
+    create_certificate = _CREATE_CERTIFICATE.format(**placeholders)
     if cluster.mesos.tls and cluster.mesos.tls.ca:
-        has_ca_file = _TRUSTS.format(**placeholders)
-        write_ca_file = _TRUST.format(**placeholders)
+        has_ca_file = _HAS_CA_FILE.format(**placeholders)
+        write_ca_file = _WRITE_CA_FILE.format(**placeholders)
     else:
         has_ca_file = write_ca_file = ":"
 

@@ -75,7 +75,7 @@ class MasterState:
 
 
 @frozen(kw_only=True)
-class Masters:
+class MastersHealth:
     """The health of all masters together, and the leading master's totals for the cluster."""
 
     leaders: tuple[str, ...]
@@ -125,7 +125,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [service.master_service(cluster, host, facts)] if host.has(Role.MASTER) else []
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's master and print its state for `parse_status`.
 
     A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks. The
@@ -150,7 +150,7 @@ fi
 """
 
 
-def read(answer: PrintedValues) -> MasterState:
+def parse_status(answer: PrintedValues) -> MasterState:
     """Parse the output of the commands from `build_status_script`."""
     metrics = answer.metrics()
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
@@ -210,7 +210,7 @@ def _list_subscribed_frameworks(metrics: Mapping[str, float]) -> tuple[str, ...]
     return tuple(sorted({unquote(name.split("/")[2]) for name, value in framework_metrics.items() if value}))
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
+def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealth | None:
     """Combine the states of all masters. Return None if there are no masters, or if not all of them were queried."""
     statuses = select_role_statuses(cluster, Role.MASTER, hosts)
     if not statuses:
@@ -221,7 +221,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
     leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MasterState) else MasterState(standing="")
 
-    return Masters(
+    return MastersHealth(
         leaders=election.leaders,
         followers=election.followers,
         missing=election.missing,
@@ -290,9 +290,9 @@ COMPONENT = Component(
         title="Mesos",
         key="master",
         summary_key="masters",
-        ask=ask,
-        read=read,
-        judge=judge,
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_masters,
         problems=lambda state: state.set_aside,
         document=set_aside.make_document,
     ),

@@ -15,9 +15,9 @@ from typing import Any
 from mesosctl.facts import Facts
 from mesosctl.model import Disk, MesosAgent
 
-_KEPT_FOR_THE_SYSTEM = 5 * 1024
+_MEGABYTES_KEPT_FOR_SYSTEM = 5 * 1024
 """Megabytes of the work_dir's file system that Mesos does not offer."""
-_DISK = re.compile(r"disk \((?:path|mount) (.+)\)")
+_DATA_DISK_NAME = re.compile(r"disk \((?:path|mount) (.+)\)")
 
 
 def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
@@ -76,13 +76,13 @@ def disk_paths(text: str) -> list[str]:
 
 def disk_path(name: str) -> str:
     """Return the path in a data disk's name from `parse_amounts`, or "" for any other resource."""
-    match = _DISK.fullmatch(name)
+    match = _DATA_DISK_NAME.fullmatch(name)
     return match[1] if match else ""
 
 
 def _offered_part(total: int) -> int:
     """Return how many megabytes Mesos offers of a work_dir whose file system has `total` megabytes."""
-    return total - _KEPT_FOR_THE_SYSTEM if total >= 2 * _KEPT_FOR_THE_SYSTEM else total // 2
+    return total - _MEGABYTES_KEPT_FOR_SYSTEM if total >= 2 * _MEGABYTES_KEPT_FOR_SYSTEM else total // 2
 
 
 def _format_disk_name(disk: Disk) -> str:

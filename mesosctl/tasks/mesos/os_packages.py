@@ -19,9 +19,9 @@ from mesosctl.tasks.packages import rpm_key
 from mesosctl.tasks.packages.apt_key import install_signing_key
 from mesosctl.templates import render
 
-SOURCES = "/etc/apt/sources.list.d/mesos.list"
-REPO = "/etc/yum.repos.d/mesos.repo"
-KEYS = "/etc/apt/keyrings/mesos-"
+APT_SOURCE_FILE = "/etc/apt/sources.list.d/mesos.list"
+RPM_REPO_FILE = "/etc/yum.repos.d/mesos.repo"
+APT_KEY_PREFIX = "/etc/apt/keyrings/mesos-"
 """Prefix of the paths of signing keys for apt."""
 KEY_NAME = "signing key of Mesos' packages"
 
@@ -63,20 +63,20 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     key_path = ""
     if key_url:
         # The file's name depends on the key's URL, so that a new URL fetches a new key.
-        key_path = f"{KEYS}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
-        revert = f"rm -f {KEYS}*.asc"
+        key_path = f"{APT_KEY_PREFIX}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
+        revert = f"rm -f {APT_KEY_PREFIX}*.asc"
         desired.append(
             install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
         )
 
     # The template is chosen by the file's path. Notifying `apt-lists` makes the next installation run `apt-get update`.
-    content = render(SOURCES, address=url, gpg_key=key_path)
-    return [*desired, File(path=SOURCES, content=content, notify=("apt-lists",))]
+    content = render(APT_SOURCE_FILE, address=url, gpg_key=key_path)
+    return [*desired, File(path=APT_SOURCE_FILE, content=content, notify=("apt-lists",))]
 
 
 def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     """Return the resources that add a dnf or yum repository. `key_url` is "" if it has no signing key."""
-    repository = File(path=REPO, content=render(REPO, address=url, gpg_key=key_url))
+    repository = File(path=RPM_REPO_FILE, content=render(RPM_REPO_FILE, address=url, gpg_key=key_url))
     if not key_url:
         return [repository]
     return [repository, rpm_key.renew_signing_key(cluster, KEY_NAME, address=key_url)]
@@ -85,5 +85,5 @@ def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
 def _remove_repository(facts: Facts) -> Resource:
     """Return the resource that removes the repository file, if mesosctl has written one."""
     if facts.package_manager == "apt":
-        return FileReverted(path=SOURCES, notify=("apt-lists",))
-    return FileReverted(path=REPO)
+        return FileReverted(path=APT_SOURCE_FILE, notify=("apt-lists",))
+    return FileReverted(path=RPM_REPO_FILE)

@@ -35,7 +35,7 @@ HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
 """In a cluster with Apache Mesos, the symlink to the bundled release that runs Marathon and the ingress proxy."""
-LINKER = "/etc/ld.so.conf.d/mesos.conf"
+LINKER_CONFIG = "/etc/ld.so.conf.d/mesos.conf"
 """The file that tells the linker where libmesos.so is. Only Debian-based systems search /usr/local/lib by default."""
 
 LIBRARIES = {
@@ -95,8 +95,8 @@ def _has_apache_programs(cluster: Cluster) -> bool:
 
 def _linker_configuration(cluster: Cluster) -> Resource:
     if isinstance(cluster.distribution, MesosTarball):
-        return File(path=LINKER, content=f"{cluster.mesos.prefix}/lib\n")
-    return FileReverted(path=LINKER)
+        return File(path=LINKER_CONFIG, content=f"{cluster.mesos.prefix}/lib\n")
+    return FileReverted(path=LINKER_CONFIG)
 
 
 def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
@@ -168,7 +168,7 @@ def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired = [
             programs,
             sbin.link_programs(prefix),
-            _supply_libraries(prefix),
+            _link_missing_libraries(prefix),
             *start_scripts.install_scripts(prefix),
         ]
     else:
@@ -236,7 +236,7 @@ def _link_release_part(
     )
 
 
-def _supply_libraries(prefix: str) -> Command:
+def _link_missing_libraries(prefix: str) -> Command:
     """Return the resource that ensures that Apache Mesos finds its shared libraries, before any service is started.
 
     It links the libraries that the release contains and the system lacks. If some are still missing, it fails and lists

@@ -17,7 +17,7 @@ from mesosctl.model.distribution import MesosKind, MesosTarball, Platform
 from mesosctl.tasks.common import runtime_programs
 from mesosctl.tasks.mesos.tarball import BUNDLED, detect_runtime
 
-OLDEST = (3, 11)
+OLDEST_PYTHON = (3, 11)
 """The oldest Python version that the runtime supports."""
 RHEL_PACKAGES = ("python3.12", "python3.11")
 """The Python packages that RHEL 8 and 9 offer. Red Hat retired python3.11 in May 2026."""
@@ -107,7 +107,7 @@ def _list_usable_pythons(facts: Facts) -> Iterator[Python]:
     """Yield the host's installed interpreters that are new enough."""
     for path, version in facts.pythons:
         match = re.match(r"(\d+)\.(\d+)", version)
-        if match and (number := (int(match[1]), int(match[2]))) >= OLDEST:
+        if match and (number := (int(match[1]), int(match[2]))) >= OLDEST_PYTHON:
             yield Python(path, number)
 
 

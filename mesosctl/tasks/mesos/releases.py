@@ -25,7 +25,7 @@ FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
 # the marker file .mesosctl-archive. The first loop is a shortcut for most hosts: nothing can be outdated unless there
 # are at least two releases besides the current one. The pipeline lists the releases, newest first, and drops those to
 # keep: the ones in use, the previous one (`sed 1d`), those from before an upgrade, and any that a process runs from.
-_OUTDATED = f"""\
+_DEFINE_OUTDATED = f"""\
 outdated() {{
 	others=0
 	for mark in {HOME}/*/.mesosctl-archive; do
@@ -39,7 +39,7 @@ outdated() {{
 		while read -r release; do echo "$release/" | grep -qsFf - /proc/[0-9]*/cmdline || echo "$release"; done
 }}
 """
-_DROP = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
+_DELETE_RELEASE = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
 """Deletes a release, and its line in the host's manifest of what mesosctl has created.
 
 `forget` deletes the line, and `ascend` deletes parent folders that have become empty. These shell functions are defined
@@ -62,8 +62,8 @@ def remove_outdated_releases() -> Command:
     """Return the resource that removes each release that is neither in use nor kept for a rollback."""
     return Command(
         name=f"removal of outdated releases in {HOME}",
-        check=_OUTDATED + '[ -z "$(outdated)" ]',
-        apply=f"{_OUTDATED}for release in $(outdated); do {_DROP.format(release='$release')}; done",
+        check=_DEFINE_OUTDATED + '[ -z "$(outdated)" ]',
+        apply=f"{_DEFINE_OUTDATED}for release in $(outdated); do {_DELETE_RELEASE.format(release='$release')}; done",
     )
 
 
@@ -72,8 +72,8 @@ def all_releases() -> Command:
 
     Revert it only after the symlinks into the releases have been removed.
     """
-    delete_release = _DROP.format(release="${mark%/*}")
-    delete_links = "; ".join(_DROP.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
+    delete_release = _DELETE_RELEASE.format(release="${mark%/*}")
+    delete_links = "; ".join(_DELETE_RELEASE.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
     return Command(
         name=f"releases in {HOME}",
         check=f"ls {HOME}/*/.mesosctl-archive",

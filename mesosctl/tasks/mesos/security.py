@@ -47,9 +47,9 @@ REVOKED = "revoked-certificates"
 
 mesosctl's own implementation of Mesos reads it at every connection.
 """
-SECRET = frozenset({"credentials", "credential", "http_credentials", "key.pem", SEEDS})
+SECRET_FILES = frozenset({"credentials", "credential", "http_credentials", "key.pem", SEEDS})
 """The files that hold keys or passwords."""
-PUBLIC = frozenset({"ca.pem", REVOKED})
+PUBLIC_FILES = frozenset({"ca.pem", REVOKED})
 """The files that executors must be able to read, whichever user they run as."""
 DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE"
 """The variable that makes a program accept plain HTTP as well as TLS, on the same port."""

@@ -18,7 +18,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
@@ -294,7 +294,7 @@ def log_file(cluster: Cluster, program: str) -> str:
     return f"{cluster.mesos.log_dir}/{program}.INFO"
 
 
-def work_dir(program: Configured | None) -> tuple[str, ...]:
+def work_dir(program: ServiceConfiguration | None) -> tuple[str, ...]:
     """Return the work_dir of a program that is configured on a host, as a tuple with one path or none."""
     path = program.flags.get("work_dir", "") if program else ""
     return (path,) if path else ()
@@ -390,11 +390,11 @@ def _build_get_command(flags: Mapping[str, str], path: str, credentials_flag: st
         flags["port"],
         path,
         tls=_serves_only_tls(flags),
-        credential=f"file={sh(file)}; {_CREDENTIAL}" if needs_login else "",
+        credential=f"file={sh(file)}; {_READ_CREDENTIAL}" if needs_login else "",
     )
 
 
-_CREDENTIAL = "; ".join(
+_READ_CREDENTIAL = "; ".join(
     (
         r"""read -r -d "" text <"$file" || :""",
         r"""of() { local field="\"$1\"[[:space:]]*:[[:space:]]*\"([^\"]*)\""; [[ $text =~ $field ]]; }""",

@@ -31,18 +31,18 @@ FOLDER = f"/etc/{SERVICE}"
 CONFIGURATION, WEB, MAIL_CA, GOSSIP, GOSSIP_IDENTITY = (
     f"{FOLDER}/{name}" for name in ("alertmanager.yml", "web.yml", "mail-ca.pem", "gossip.yml", "gossip.pem")
 )
-SCRIPT = f"/usr/local/sbin/{SERVICE}"
+START_SCRIPT = f"/usr/local/sbin/{SERVICE}"
 _PRIVATE_FILES = (CONFIGURATION, WEB, MAIL_CA, GOSSIP, GOSSIP_IDENTITY)
-FILES = (*_PRIVATE_FILES, SCRIPT)
+FILES = (*_PRIVATE_FILES, START_SCRIPT)
 
 INTEGRATIONS = {"webhook": "webhook", "email": "mail"}
 """Maps Alertmanager's name for each kind of receiver (an "integration") to mesosctl's name for it."""
 TEST_ALERT = "TestAlert"
-_SUBJECT = (
+_MAIL_SUBJECT = (
     "[{{ .Status | toUpper }}] {{ .CommonLabels.cluster }}: {{ if eq (len .Alerts) 1 }}"
     "{{ .CommonAnnotations.summary }}{{ else }}{{ .CommonLabels.alertname }} ({{ len .Alerts }} alerts){{ end }}"
 )
-_TEXT = (
+_MAIL_TEXT = (
     "{{ range .Alerts }}{{ .Status | toUpper }}: {{ .Labels.alertname }}, "
     'began {{ .StartsAt.UTC.Format "2006-01-02 15:04 MST" }}\n{{ .Annotations.summary }}\n\n{{ end }}'
 )
@@ -83,7 +83,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         Directory(path=FOLDER, mode="0750", group=access.USER),
         *_private_files(cluster),
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
-        File(path=SCRIPT, content=render(SCRIPT, unit), mode="0755", notify=(SERVICE,)),
+        File(path=START_SCRIPT, content=render(START_SCRIPT, unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
         programs.ready_service(SERVICE, build_request(cluster, "/-/ready"), status=200, facts=facts),
     ]
@@ -228,8 +228,8 @@ def _build_email_config(mail: Mail) -> dict[str, Any]:
         **({"auth_username": mail.username, "auth_password": mail.password.reveal()} if mail.password else {}),
         **({"tls_config": {"ca_file": MAIL_CA}} if mail.ca else {}),
         "send_resolved": True,
-        "headers": {"Subject": _SUBJECT},
-        "text": _TEXT,
+        "headers": {"Subject": _MAIL_SUBJECT},
+        "text": _MAIL_TEXT,
         "html": "",
     }
 

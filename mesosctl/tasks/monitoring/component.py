@@ -28,7 +28,7 @@ from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, sel
 
 UNDELIVERED = "alerts-undelivered"
 """The id of the problem that a host cannot send alerts."""
-QUESTIONS = {
+QUERY_PATHS = {
     "prometheus_targets": "query?query=count(up)",
     "prometheus_down": "query?query=count(up==0)",
     "prometheus_alerts": "alerts",
@@ -58,7 +58,7 @@ class PrometheusState:
 
 
 @frozen(kw_only=True)
-class Monitored:
+class MonitoringHealth:
     """The health of monitoring on all hosts together.
 
     Firing alerts and targets that are down do not make it unhealthy, because they are problems of the monitored
@@ -106,7 +106,7 @@ def ask(cluster: Cluster, host: Host) -> str:
     response, whose first line is the status and whose last line is the body.
     """
     requests = (
-        (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUESTIONS.items()
+        (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUERY_PATHS.items()
     )
     script = "".join(f'tell {key} "$({request} | tail -n 1)"\n' for key, request in requests)
     if not alertmanager.runs_on(cluster, host):
@@ -124,7 +124,7 @@ def ask(cluster: Cluster, host: Host) -> str:
 
 def read(answer: PrintedValues) -> PrometheusState:
     """Parse the output of the commands from `ask`."""
-    targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUESTIONS)
+    targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUERY_PATHS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
     host, _, status_line = answer.first("alertmanager").partition(" ")  # all empty if the host has no Alertmanager
     return PrometheusState(
@@ -177,7 +177,7 @@ def _read_count(data: dict[str, Any]) -> int:
     return int(data["result"][0]["value"][1]) if data.get("result") else 0
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
+def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> MonitoringHealth | None:
     """Combine the states of all monitoring hosts. Return None if there are none, or if not all of them were queried.
 
     The targets and alerts are those of the first Prometheus that is ready.
@@ -190,10 +190,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Monitored | None:
     ready = {name: state for name, state in states.items() if isinstance(state, PrometheusState) and state.ready}
     missing = tuple(name for name in statuses if name not in ready)
     if not ready:
-        return Monitored(missing=missing, address="")
+        return MonitoringHealth(missing=missing, address="")
 
     name, first_ready = next(iter(ready.items()))
-    return Monitored(
+    return MonitoringHealth(
         missing=missing,
         address=prometheus_url(cluster, cluster.host(name)),
         targets=first_ready.targets,

@@ -79,7 +79,7 @@ class PrometheusUnit(NamedTuple):
     """The systemd services whose state the node exporter reports, in addition to `mesos-*`."""
 
 
-class Questions(NamedTuple):
+class PollCommands(NamedTuple):
     """The shell commands with which `mesos-metrics` polls a host's services, and the folder for its results.
 
     `srvr` and `mntr` send ZooKeeper the four-letter commands of those names. `snapshots` fetch `/metrics/snapshot` from
@@ -183,7 +183,7 @@ def _install_metrics_poller(cluster: Cluster, host: Host, facts: Facts) -> list[
     ]
 
 
-def _build_poll_commands(cluster: Cluster, host: Host) -> Questions | None:
+def _build_poll_commands(cluster: Cluster, host: Host) -> PollCommands | None:
     """Return the commands that `mesos-metrics` runs on a host, or None if no service there needs to be polled."""
     srvr = mntr = ""
     if host.has(Role.ZOOKEEPER):
@@ -197,7 +197,7 @@ def _build_poll_commands(cluster: Cluster, host: Host) -> Questions | None:
         if host.has(role) and not cluster.can(Capability.PROMETHEUS_METRICS)
     )
 
-    return Questions(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
+    return PollCommands(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
 
 
 def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -26,14 +26,18 @@ from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
 from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, select_role_statuses
 
-_SHOWN_PROBLEMS = 3
-_RESTART = "restart Docker on that host (drain it first, unless `docker info` shows live restore: its containers end)"
-_DOCKER_RULES = f"if Docker's rules were flushed, {_RESTART}; otherwise"
+_MAX_SHOWN_PROBLEMS = 3
+_RESTART_DOCKER_ADVICE = (
+    "restart Docker on that host (drain it first, unless `docker info` shows live restore: its containers end)"
+)
+_FLUSHED_RULES_ADVICE = f"if Docker's rules were flushed, {_RESTART_DOCKER_ADVICE}; otherwise"
 _FIXES: dict[str, str] = {
     NamesTrouble.ROUTE: "`ip rule` and `ip route show table all` on that host show what takes precedence",
-    NamesTrouble.BRIDGE: f"{_RESTART}, and keep its network manager away from docker0",
+    NamesTrouble.BRIDGE: f"{_RESTART_DOCKER_ADVICE}, and keep its network manager away from docker0",
     NamesTrouble.FIREWALL: "let that host's firewall admit Docker's bridges to this address, by UDP and TCP",
-    NamesTrouble.CONTAINER_VIPS: f"{_DOCKER_RULES} let its firewall forward from Docker's bridges to {service.SERVICE}",
+    NamesTrouble.CONTAINER_VIPS: (
+        f"{_FLUSHED_RULES_ADVICE} let its firewall forward from Docker's bridges to {service.SERVICE}"
+    ),
     NamesTrouble.SYSTEMD_RESOLVED: "make `resolvectl status` work on that host: it needs D-Bus and systemd-resolved",
     NamesTrouble.TASKS: "open the agents' port range (by default 31000-32000) for the other agents",
 }
@@ -107,11 +111,11 @@ class Resolvers:
         """
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
-        hidden_problems = len(self.problems) - _SHOWN_PROBLEMS
+        hidden_problems = len(self.problems) - _MAX_SHOWN_PROBLEMS
         return Description.from_health(
             self.healthy,
             f"{plural(self.apps, 'app')} and {plural(self.vips, 'VIP')} on {plural(self.resolving, 'agent')}",
-            *map(printable, self.problems[:_SHOWN_PROBLEMS]),
+            *map(printable, self.problems[:_MAX_SHOWN_PROBLEMS]),
             *([f"{hidden_problems} more in status --output json"] if hidden_problems > 0 else []),
             missing=self.missing,
             trouble=printable(self.trouble),
@@ -123,7 +127,7 @@ def ask(cluster: Cluster, host: Host) -> str:
 
     The shell function `tell` prints a value under a key, here `names`. The surrounding script defines it.
     """
-    return f'! {service.build_dns_check(cluster)} || tell names "$({service.REPORT})"\n'
+    return f'! {service.build_dns_check(cluster)} || tell names "$({service.PRINT_STATUS})"\n'
 
 
 def read(answer: PrintedValues) -> ResolverState:

@@ -51,7 +51,7 @@ SETTINGS_FILE, NETWORK_SCRIPT, STATUS_FILE = f"{FOLDER}/settings.json", f"{FOLDE
 FILES = (UNIT, SETTINGS_FILE, NETWORK_SCRIPT)
 DATA_ENTRIES = ("names.json", ".names.json.new")
 """The files that the controller writes into `names.data_dir`."""
-REPORT = f"""for _ in 1 2 3 4 5 6 7 8; do
+PRINT_STATUS = f"""for _ in 1 2 3 4 5 6 7 8; do
 	_report=; {{ read -r _report <{STATUS_FILE}; }} 2>/dev/null
 	case $_report in
 	*'"trouble_code":"{NamesTrouble.MARATHON}"'*) ;;
@@ -71,8 +71,10 @@ APPARMOR = Block(
     content=f"{RUN_DIR}/unbound.conf r,\n{RUN_DIR}/unbound.sock rw,\n",
 )
 """The AppArmor rules that let unbound use its configuration and control socket in `RUN_DIR`."""
-_DOWN = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
-NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DOWN, revert_if=f"[ -d {RUN_DIR} ]")
+_REMOVE_NETWORK = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
+NETWORK = Command(
+    name=f"network of {SERVICE}", check=":", apply=":", revert=_REMOVE_NETWORK, revert_if=f"[ -d {RUN_DIR} ]"
+)
 """A resource whose revert removes the network, for `mesosctl reset`.
 
 Applying it does nothing, because the systemd unit creates the network.
@@ -149,7 +151,7 @@ def _remove_service(facts: Facts) -> list[Resource]:
     """Return the resources that remove the service, its network and its files."""
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
-        Command(name=f"no network of {SERVICE}", check=f"[ ! -d {RUN_DIR} ]", apply=_DOWN),
+        Command(name=f"no network of {SERVICE}", check=f"[ ! -d {RUN_DIR} ]", apply=_REMOVE_NETWORK),
         *([Block(path=APPARMOR.path, name=APPARMOR.name, content="")] if facts.family == "debian" else []),
         *(FileReverted(path=path) for path in FILES),
     ]

@@ -17,7 +17,7 @@ _ARMOR_LABEL = "PGP PUBLIC KEY BLOCK"
 # binary key, which many repositories offer, is converted. It is recognized by its first byte, OpenPGP's tag for a
 # public key. Anything else, such as a proxy's error page, is rejected here, because apt would later only report a
 # missing signature.
-_AS_TEXT = """
+_INSTALL_AS_ARMOR = """
 if ! grep -q {text} {new}; then
 	case $(head -c 1 {new} | od -An -tx1) in
 	*98 | *99 | *c6) ;;
@@ -75,4 +75,4 @@ def _build_download_command(cluster: Cluster, address: str, path: str) -> str:
     variables = " ".join(f"{name}={sh(value)}" for name, value in list_package_manager_variables(cluster))
     error_message = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
     fetch = f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"
-    return fetch + _AS_TEXT.format(text=sh(_ARMOR_LABEL), new=f"{path}.new", path=path, wrong=error_message)
+    return fetch + _INSTALL_AS_ARMOR.format(text=sh(_ARMOR_LABEL), new=f"{path}.new", path=path, wrong=error_message)

@@ -45,7 +45,7 @@ TOOLS = (
     Tool(("ps", "pgrep"), "procps", "procps-ng", only_inspects=True),
 )
 PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
-KEPT = ("findutils", "diffutils", "util-linux")
+KEPT_ON_RESET = ("findutils", "diffutils", "util-linux")
 """The packages that `mesosctl reset` does not uninstall, because it needs them itself."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
 """By OS family, the programs that a minimal installation is assumed to lack. A bundle includes their packages."""

@@ -24,13 +24,13 @@ from mesosctl.tasks.proxy.tool import (
 )
 
 SERVICE = runtime_programs.AGENT.service
-CONTAINERS = "/etc/mesos-container-proxy.json"
+CONTAINER_PROXY_FILE = "/etc/mesos-container-proxy.json"
 CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
 """The module of mesosctl's own agent that reads `CONTAINER_PROXY_FILE`. A release without this module ignores the
 file.
 """
-_RUNNING = "proxy of the running agent"
-RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINERS}", _RUNNING)
+_RUNNING_AGENT_RESOURCE = "proxy of the running agent"
+RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINER_PROXY_FILE}", _RUNNING_AGENT_RESOURCE)
 """The ids of the resources whose change affects the proxy settings of new tasks."""
 
 
@@ -39,17 +39,22 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     desired: list[Resource] = []
     if host.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.containers:
         desired.append(
-            File(path=CONTAINERS, content=_render_container_variables(cluster), mode="0600", reread_by=(SERVICE,))
+            File(
+                path=CONTAINER_PROXY_FILE,
+                content=_render_container_variables(cluster),
+                mode="0600",
+                reread_by=(SERVICE,),
+            )
         )
-    elif CONTAINERS in facts.ownership.paths:  # mesosctl has written the file earlier
-        desired.append(FileReverted(path=CONTAINERS))
+    elif CONTAINER_PROXY_FILE in facts.ownership.paths:  # mesosctl has written the file earlier
+        desired.append(FileReverted(path=CONTAINER_PROXY_FILE))
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
         # Releases up to 0.4 changed `PROFILE` without restarting the agent, so a running agent may have old variables.
         # The check fails for such an agent, unless a restart is already pending (the file in `$S/dirty`). Applying the
         # command does nothing but notify the agent's service, which is then restarted.
         check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
-        desired.append(Command(name=_RUNNING, check=check, apply=":", notify=(SERVICE,)))
+        desired.append(Command(name=_RUNNING_AGENT_RESOURCE, check=check, apply=":", notify=(SERVICE,)))
     return desired
 
 

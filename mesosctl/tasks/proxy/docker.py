@@ -177,7 +177,7 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
     return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 if has docker; then
 	tell tool docker
 	docker_says | while read -r _key _value; do printf '%s\n' "$_value" | setting docker "$_key"; done
@@ -197,7 +197,11 @@ TOOL = ProxyTool(
     resources=resources,
     readers=(
         SettingsReader(
-            name="docker", position=70, script=_SHOW, list_declared=_list_declared, waits_for_restart=_waits_for_restart
+            name="docker",
+            position=70,
+            script=_SHOW_SCRIPT,
+            list_declared=_list_declared,
+            waits_for_restart=_waits_for_restart,
         ),
     ),
     probes=(

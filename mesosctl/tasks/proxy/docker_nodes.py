@@ -19,15 +19,15 @@ from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.common.notes import make_note
 from mesosctl.templates.filters import sh
 
-WAITS = "Docker is not restarted: the change to the nodes in its NO_PROXY waits for its next restart"
+POSTPONEMENT_MESSAGE = "Docker is not restarted: the change to the nodes in its NO_PROXY waits for its next restart"
 
-_LIST = re.compile(r"""^[^#\n]*\bNO_PROXY=["']?([^"'\s]*)""", re.MULTILINE)
-_COUNT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
+_NO_PROXY_VALUE = re.compile(r"""^[^#\n]*\bNO_PROXY=["']?([^"'\s]*)""", re.MULTILINE)
+_NODE_COUNT_COMMENT = re.compile(r"^# Nodes at the end of NO_PROXY: (\d+)\.", re.MULTILINE)
 
 
 def parse_no_proxy(text: str) -> list[str]:
     """Return the entries of NO_PROXY in the text of a file that mesosctl has written for Docker."""
-    match = _LIST.search(text)
+    match = _NO_PROXY_VALUE.search(text)
     return match[1].split(",") if match and match[1] else []
 
 
@@ -38,7 +38,7 @@ def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
         return False
 
     entries = parse_no_proxy(present)
-    if comment := _COUNT.search(present):
+    if comment := _NODE_COUNT_COMMENT.search(present):
         node_count = int(comment[1])
         entries_before_nodes = tuple(entries[:-node_count])
         return entries_before_nodes == no_proxy.list_declared(cluster)
@@ -58,7 +58,7 @@ def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
 
 def make_postponement_note() -> Resource:
     """Return the note that tells the operator that Docker has not been restarted."""
-    return make_note("nodes in Docker's NO_PROXY", WAITS)
+    return make_note("nodes in Docker's NO_PROXY", POSTPONEMENT_MESSAGE)
 
 
 def reload_systemd(service: str) -> Resource:
@@ -75,4 +75,4 @@ def reload_systemd(service: str) -> Resource:
 
 def _list_other_settings(text: str) -> list[str]:
     """Return the lines of a file without comments, and with the value of NO_PROXY removed."""
-    return [line for line in _LIST.sub("NO_PROXY=", text).splitlines() if line and not line.startswith("#")]
+    return [line for line in _NO_PROXY_VALUE.sub("NO_PROXY=", text).splitlines() if line and not line.startswith("#")]

@@ -110,7 +110,7 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
         yield "http", match[1]
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 if has git; then
 	tell tool git
 	for _key in http.proxy core.gitproxy; do as_login git config --get-all $_key 2>/dev/null | setting git $_key; done
@@ -138,7 +138,7 @@ TOOL = ProxyTool(
     resources=resources,
     exposes_login_in=GITCONFIG,
     find_warnings=_find_login_warnings,
-    readers=(SettingsReader(name="git", position=30, script=_SHOW, list_declared=_list_declared),),
+    readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_declared),),
     probes=(
         RouteProbe(name="git", position=30, command="git", functions=_TRY_GIT, is_reported_if_missing=True),
         RouteProbe(

@@ -10,14 +10,14 @@ from __future__ import annotations
 import ipaddress
 from urllib.parse import urlsplit
 
-PORTS = {"http": 80, "https": 443}
+DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 def proxy_for(address: str, *, http: str, https: str, no_proxy: str) -> str:
     """Return the proxy for the http or https URL `address`, or "" for a direct connection."""
     parts = urlsplit(address)
     host = (parts.hostname or "").rstrip(".").lower()
-    port = parts.port or PORTS.get(parts.scheme, 0)
+    port = parts.port or DEFAULT_PORTS.get(parts.scheme, 0)
     proxy = {"http": http, "https": https}.get(parts.scheme, "")
     if not proxy or host == "localhost" or _is_loopback(host):
         return ""

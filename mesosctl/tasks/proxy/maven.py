@@ -133,7 +133,7 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
             yield protocol, f"http://{fields['host']}:{fields.get('port', '8080')}"
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 if [ -f "$home/.m2/settings.xml" ]; then tell maven "$(base64 -w 0 <"$home/.m2/settings.xml")"; fi
 if has mvn; then tell tool maven; fi
 """
@@ -177,7 +177,7 @@ TOOL = ProxyTool(
     resources=resources,
     readers=(
         SettingsReader(
-            name="maven", position=60, script=_SHOW, list_declared=_list_declared, parse_settings=_parse_settings
+            name="maven", position=60, script=_SHOW_SCRIPT, list_declared=_list_declared, parse_settings=_parse_settings
         ),
     ),
     probes=(

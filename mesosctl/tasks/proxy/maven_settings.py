@@ -14,8 +14,8 @@ from xml.parsers import expat
 from mesosctl.errors import MesosctlError
 from mesosctl.support.frozen import frozen
 
-IDS = ("mesosctl-http", "mesosctl-https")
-EMPTY = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
+OUR_PROXY_IDS = ("mesosctl-http", "mesosctl-https")
+EMPTY_SETTINGS = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
 
 
 class InvalidSettings(MesosctlError):
@@ -51,7 +51,7 @@ def merge(existing: str, proxies: str) -> str:
     a final newline. Raise InvalidSettings if the file cannot be merged into.
     """
     try:
-        data = (existing if existing.strip() else EMPTY).encode()
+        data = (existing if existing.strip() else EMPTY_SETTINGS).encode()
     except UnicodeEncodeError:
         raise InvalidSettings("the file is not UTF-8") from None
 
@@ -125,7 +125,7 @@ def _locate_elements(data: bytes) -> _Positions:
 
     def on_end_tag(name: str) -> None:
         start = start_offsets.pop()
-        if open_elements == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in IDS:
+        if open_elements == ["settings", "proxies", "proxy"] and "".join(id_parts).strip() in OUR_PROXY_IDS:
             end = data.index(b">", parser.CurrentByteIndex) + 1
             whitespace_length = len(data[:start]) - len(data[:start].rstrip())
             positions.ours.append((start - whitespace_length, end))

@@ -107,7 +107,7 @@ def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
         yield "http", match[1]
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 if command -v apt-config >/dev/null; then
 	tell tool apt
 	for _key in http https ftp; do
@@ -158,7 +158,11 @@ TOOL = ProxyTool(
     exposes_login_in="dnf.conf (RHEL family)",
     readers=(
         SettingsReader(
-            name="apt", position=40, script=_SHOW, list_declared=_list_declared_for_apt, unordered_keys=("DIRECT",)
+            name="apt",
+            position=40,
+            script=_SHOW_SCRIPT,
+            list_declared=_list_declared_for_apt,
+            unordered_keys=("DIRECT",),
         ),
         # The script of apt also reads the settings of dnf.
         SettingsReader(name="dnf", position=50, script="", list_declared=_list_declared_for_dnf),

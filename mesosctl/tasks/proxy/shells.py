@@ -48,7 +48,7 @@ def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 for _key in http_proxy https_proxy ftp_proxy no_proxy; do
 	as_login sh -c 'eval "echo \"\${$0-}\""' $_key | setting profile $_key
 done
@@ -95,7 +95,7 @@ TOOL = ProxyTool(
     exposes_login_in="profile.d",
     readers=(
         SettingsReader(
-            name="profile", position=10, script=_SHOW, list_declared=list_variables, is_always_installed=True
+            name="profile", position=10, script=_SHOW_SCRIPT, list_declared=list_variables, is_always_installed=True
         ),
     ),
     probes=(

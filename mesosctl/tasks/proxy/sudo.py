@@ -29,7 +29,7 @@ def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     return {"env_keep": "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"}
 
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 # sudo is tried, because sudo-rs does not list its settings. One that refuses root cannot be judged.
 _names='http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY'
 # shellcheck disable=SC2046,SC2086 # one word each
@@ -52,7 +52,7 @@ TOOL = ProxyTool(
     resources=resources,
     readers=(
         SettingsReader(
-            name="sudo", position=80, script=_SHOW, list_declared=_list_declared, unordered_keys=("env_keep",)
+            name="sudo", position=80, script=_SHOW_SCRIPT, list_declared=_list_declared, unordered_keys=("env_keep",)
         ),
     ),
 )

@@ -95,7 +95,7 @@ wget_settings() {
 """  # noqa: E501
 """The shell function that `_SHOW_SCRIPT` calls. It prints the settings of wget or wget2 in the syntax of a wgetrc."""
 
-_SHOW = r"""
+_SHOW_SCRIPT = r"""
 if has wget; then
 	tell tool wget
 	for _key in use_proxy http_proxy https_proxy ftp_proxy no_proxy; do
@@ -126,7 +126,9 @@ TOOL = ProxyTool(
     resources=resources,
     exposes_login_in=f"{WGETRC}, {WGET2RC}",
     readers=(
-        SettingsReader(name="wget", position=20, functions=_SHOW_FUNCTIONS, script=_SHOW, list_declared=_list_declared),
+        SettingsReader(
+            name="wget", position=20, functions=_SHOW_FUNCTIONS, script=_SHOW_SCRIPT, list_declared=_list_declared
+        ),
     ),
     probes=(
         RouteProbe(

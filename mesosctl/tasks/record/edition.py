@@ -19,13 +19,13 @@ from mesosctl.model.state import ClusterState
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import recall
 
-_UNRECORDED = 1
+_EDITION_IF_UNRECORDED = 1
 """The edition of a cluster that has recorded none. The releases that recorded no edition knew only this one."""
 
 
 def choose_for_record(cluster: Cluster) -> int:
     """Return the edition that a run with this inventory writes into the record."""
-    return cluster.defaults or _UNRECORDED
+    return cluster.defaults or _EDITION_IF_UNRECORDED
 
 
 def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
@@ -34,7 +34,7 @@ def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
     Only the servers' marks count, unless no server has answered.
     """
     copies = recall.list_known_records(cluster, facts)
-    in_record = merge_records(copies).edition if copies else _UNRECORDED
+    in_record = merge_records(copies).edition if copies else _EDITION_IF_UNRECORDED
     marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
     return max((in_record, *(mark.edition for mark in marks if mark)))
 

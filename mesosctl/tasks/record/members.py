@@ -104,7 +104,7 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     return peers[0] if peers else None
 
 
-def keep_recorded_accounts(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
+def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
     """Return the `present` members with their recorded SSH users, wherever that loses no information.
 
     Colleagues log in under different names, and that should not cause a new revision of the record each time. For

@@ -29,8 +29,8 @@ from mesosctl.tasks.ssh.keys import extract_key
 from mesosctl.templates.filters import sh
 
 RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"
-NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for other control machines"}
-_OVERTAKEN = "another run has changed the cluster since this one began; run it again"
+RESOURCE_NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for other control machines"}
+_CONCURRENT_CHANGE_MESSAGE = "another run has changed the cluster since this one began; run it again"
 
 
 def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
@@ -66,7 +66,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
     Unless the run applies the inventory to the hosts (`configures`), only the record is written.
     """
-    is_server = bool(host.roles & identity.SERVERS)
+    is_server = bool(host.roles & identity.SERVER_ROLES)
     present = facts.record  # the host's present copies of the record and of the passwords
     # A host that runs only ZooKeeper has no use for the operator's password. So it keeps the passwords only if the
     # cluster has no master.
@@ -85,7 +85,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
 def removed_file(path: str) -> Resource:
     """Return the resource with which `reset` deletes one of the record's files. It is only reverted, never applied."""
-    return Command(name=NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
+    return Command(name=RESOURCE_NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
 def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
@@ -98,7 +98,7 @@ def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
     as_stored = (
         replace(member, host_keys=()) if member.address in without_keys else member for member in record.members
     )
-    return replace(record, members=members.keep_recorded_accounts(tuple(as_stored), stored.members))
+    return replace(record, members=members.keep_recorded_ssh_users(tuple(as_stored), stored.members))
 
 
 def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts], author: Author) -> Record:
@@ -158,14 +158,14 @@ def _store_file(path: str, line: str, guard: str = "") -> Command:
     """
     digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
     return Command(
-        name=NAMES[path],
+        name=RESOURCE_NAMES[path],
         check=f"echo '{digest}  {path}' | sha256sum -c --status -",
         apply=f"{guard}printf '%s\\n' {sh(line)} >{path}.new && sync {path}.new && mv {path}.new {path}",
     )
 
 
 def _delete_file(path: str) -> Command:
-    return Command(name=NAMES[path], check=f"[ ! -e {path} ]", apply=f"rm -f {path}")
+    return Command(name=RESOURCE_NAMES[path], check=f"[ ! -e {path} ]", apply=f"rm -f {path}")
 
 
 def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
@@ -177,4 +177,4 @@ def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
     if not seen or seen.id != new.id:
         return ""
     highest = f"""$(grep -o '"revision":[0-9]*' {RECORD} | cut -d: -f2 | sort -n | tail -n 1)"""
-    return f'[ "{highest}" -lt {new.revision} ] || {{ echo {sh(_OVERTAKEN)}; exit 1; }}\n'
+    return f'[ "{highest}" -lt {new.revision} ] || {{ echo {sh(_CONCURRENT_CHANGE_MESSAGE)}; exit 1; }}\n'

@@ -25,13 +25,15 @@ from mesosctl.tasks.mesos.service import is_on
 from mesosctl.tasks.safety_checks.machines import format_inventory_line
 
 IDENTITY = "agent-identity"
-DRAIN = (
+DRAIN_ADVICE = (
     "drain one agent at a time (mesosctl drain HOST moves its tasks to the others), and bootstrap it alone with "
     "--limit HOST while it is empty; then mesosctl undrain HOST"
 )
-LATER = "choose a time when these tasks may end, then accept the change: Marathon and other frameworks start them again"
-STEP_BY_STEP = "set `secure` back to what it was, and turn it on without losing a task: mesosctl secure"
-APACHE_CONTAINERS = {
+ACCEPT_LATER_ADVICE = (
+    "choose a time when these tasks may end, then accept the change: Marathon and other frameworks start them again"
+)
+SECURE_STEP_BY_STEP_ADVICE = "set `secure` back to what it was, and turn it on without losing a task: mesosctl secure"
+APACHE_CONTAINER_FLAGS = {
     "launcher": "linux",
     "runtime_dir": "/var/run/mesos",
     "cgroups_root": "mesos",
@@ -48,12 +50,12 @@ class AgentChange(NamedTuple):
 
     id: str
     what: str
-    fix: str = DRAIN
+    fix: str = DRAIN_ADVICE
     only_grouped: bool = False
     """Whether the change kills only the tasks that share an executor, such as those of pods."""
 
 
-REMOVED = AgentChange(
+ROLE_REMOVED = AgentChange(
     "agent-removed",
     "the host would lose the role agent, and its agent would stop",
     "put the role back, move its tasks to other agents (mesosctl drain HOST), and only then remove the role",
@@ -136,7 +138,7 @@ def refuse_undrained_agent(cluster: Cluster, host: Host, change: Reconfiguration
     if change.former_name:
         return _refuse_renamed_agent(cluster, host, change, "it was not drained")
     text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
-    return Problem(IDENTITY, (host.name,), text, _add_policy_advice(cluster, change, DRAIN))
+    return Problem(IDENTITY, (host.name,), text, _add_policy_advice(cluster, change, DRAIN_ADVICE))
 
 
 def _add_policy_advice(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
@@ -156,7 +158,7 @@ def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict
         if not (agent and agent.started):
             continue
         if not host.has(Role.AGENT):
-            groups.setdefault(REMOVED, []).append(host.name)
+            groups.setdefault(ROLE_REMOVED, []).append(host.name)
         # Skip a host that is a copy of another: the tasks in its checkpoints belong to the original.
         elif not agent_identity.find_clone_source(cluster, host, agent):
             for change in _find_harmful_changes(cluster, host, facts[host.name]):
@@ -204,20 +206,22 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
         yield AgentChange(
             "agent-tls",
             f"TLS would be switched {switched}, but running executors would keep using the old protocol",
-            STEP_BY_STEP if _can_secure_step_by_step(cluster) else LATER,
+            SECURE_STEP_BY_STEP_ADVICE if _can_secure_step_by_step(cluster) else ACCEPT_LATER_ADVICE,
         )
 
     required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, after))
     # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
     if _is_turned_on(before, after, "authenticate_http_executors") and not before.get("jwt_secret_key"):
-        yield AgentChange("agent-authentication", "executors will need a token, and the running ones have none", LATER)
+        yield AgentChange(
+            "agent-authentication", "executors will need a token, and the running ones have none", ACCEPT_LATER_ADVICE
+        )
     elif required_login != requires_login and not is_on(before, DOWNGRADE):
         # A running executor does not start or stop sending a token when its agent's settings change.
         yield AgentChange(
             "agent-authentication",
             "agents would start or stop requiring credentials, but the running executors of pods would keep their "
             "settings",
-            LATER,
+            ACCEPT_LATER_ADVICE,
             only_grouped=True,
         )
 
@@ -243,7 +247,7 @@ def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]
                 (),
                 "frameworks will need a credential. Those without one could not reconnect, and their "
                 f"tasks would end after their failover timeout. Tasks now: {list_some(tasks, 'tasks')}",
-                STEP_BY_STEP
+                SECURE_STEP_BY_STEP_ADVICE
                 if _can_secure_step_by_step(cluster)
                 else "give every framework a credential from mesos.authentication.credentials, then accept the change; "
                 "or set mesos.authentication.frameworks: false",
@@ -285,7 +289,7 @@ def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) 
         changed.append(f"address {before['ip']} -> {after['ip']}")
 
     if runtime == tarball.APACHE:
-        for flag, default in APACHE_CONTAINERS.items():
+        for flag, default in APACHE_CONTAINER_FLAGS.items():
             old, new = before.get(flag, default), after.get(flag, default)
             if old != new:
                 changed.append(f"{flag}: {old} -> {new}")

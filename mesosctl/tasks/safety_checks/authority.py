@@ -31,9 +31,9 @@ CLUSTER_SECRETS = "cluster-secrets"
 HOST_AUTHORITY = "host-authority"
 AUTHORITY_KEY = "authority-key"
 RETIRED_SECRETS = "retired-secrets"
-BEHIND = "it has certificates and passwords from before a rotation, as after a return to a snapshot"
+HOST_BEHIND_MESSAGE = "it has certificates and passwords from before a rotation, as after a return to a snapshot"
 _NO_KEY = "this machine does not have the key of the cluster's certificate authority"
-URGENT = timedelta(days=14)
+URGENT_RENEWAL = timedelta(days=14)
 """If a certificate expires sooner than this, its renewal cannot wait for a machine that has the CA's key."""
 
 Trusted = Mapping[str, Sequence[Authority]]
@@ -162,7 +162,7 @@ def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -
 
 def check_certificates_can_be_issued(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Refuse a run if some of these hosts urgently need a new certificate, and this machine lacks the CA's key."""
-    if urgent := _find_unrenewable_hosts(cluster, hosts, URGENT):
+    if urgent := _find_unrenewable_hosts(cluster, hosts, URGENT_RENEWAL):
         yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_KEY)
 
 

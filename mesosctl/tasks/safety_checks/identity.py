@@ -33,7 +33,9 @@ from mesosctl.tasks.safety_checks import authority, state_folder
 OTHER_CLUSTER = "other-cluster"
 OTHER_MEMBER = "other-member"
 CLUSTER_NAME = "cluster-name"
-MOVE = "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
+MOVE_ADVICE = (
+    "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
+)
 
 
 @dataclass(slots=True)
@@ -171,7 +173,7 @@ def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -
     addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
     name = f" ({record.name})" if record else ""
     what = f"belongs to another cluster{name}, whose servers are {list_some(addresses, 'servers')}"
-    return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE, may_be_accepted=True)
+    return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE_ADVICE, may_be_accepted=True)
 
 
 def _get_cluster_id(facts: Facts) -> str:
@@ -193,7 +195,7 @@ def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
     if foreign_hosts:
         foreign_id = _get_cluster_id(facts[foreign_hosts[0]])
         what = f"belongs to another cluster, whose id is {foreign_id[:8]} instead of {own_id[:8]}"
-        yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE, may_be_accepted=True)
+        yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE_ADVICE, may_be_accepted=True)
 
 
 def _check_common_members(

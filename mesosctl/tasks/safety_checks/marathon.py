@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import list_some
@@ -29,7 +29,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     yield from _check_last_marathon_removed(cluster, facts)
 
 
-def _find_started_marathons(facts: Mapping[str, Facts]) -> dict[str, Configured]:
+def _find_started_marathons(facts: Mapping[str, Facts]) -> dict[str, ServiceConfiguration]:
     """Return the current configuration of each Marathon that may have run, and so may have apps, by host name."""
     return {
         name: host_facts.mesos.marathon

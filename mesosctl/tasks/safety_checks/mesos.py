@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.support.text import list_some
@@ -25,9 +25,9 @@ from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.flags import master_flags
 from mesosctl.tasks.safety_checks import runtime
 
-LOST = "quotas, weights, maintenance schedules, and which agents were drained or have gone"
+REGISTRY_CONTENTS = "quotas, weights, maintenance schedules, and which agents were drained or have gone"
 """What the registry holds, as the messages put it."""
-LOG = "replicated_log"
+REPLICATED_LOG = "replicated_log"
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -67,7 +67,7 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
             continue
 
         old, new = _locate_current_registry(current), _locate_declared_registry(cluster, host, current.runtime)
-        if old == new or not old or _was_moved(old, new, host_facts):
+        if old == new or not old or _needs_no_move(old, new, host_facts):
             continue
         hosts_by_move.setdefault((old, new, current.runtime), []).append(host.name)
 
@@ -80,20 +80,20 @@ def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> It
                 "bootstrap --accept mesos-foreign`, `mesosctl start-cluster`"
             )
         else:
-            fix = f"keep the setting; or note the {LOST}, accept the change, and set them again"
+            fix = f"keep the setting; or note the {REGISTRY_CONTENTS}, accept the change, and set them again"
 
         subject = "its replicated log" if runtime_kind == tarball.APACHE else "the masters' registry"
         yield Problem(
             "mesos-registry",
             tuple(names),
-            f"{subject} is in {old}, but Mesos would look for it in {new}: {LOST} would be forgotten. "
+            f"{subject} is in {old}, but Mesos would look for it in {new}: {REGISTRY_CONTENTS} would be forgotten. "
             "Tasks would keep running",
             fix,
             may_be_accepted=True,
         )
 
 
-def _locate_current_registry(current: Configured) -> str:
+def _locate_current_registry(current: ServiceConfiguration) -> str:
     """Return where a master keeps its registry now."""
     return _locate_registry(current.runtime, current.flags, current.zk_path)
 
@@ -112,11 +112,11 @@ def _locate_registry(runtime_kind: str, flags: Mapping[str, str], zk_path: str) 
     if flags.get("registry") == "in_memory":
         return ""
     if runtime_kind == tarball.APACHE:
-        return f"{flags.get('work_dir', '')}/{LOG}"
+        return f"{flags.get('work_dir', '')}/{REPLICATED_LOG}"
     return f"ZooKeeper at {zk_path}" if zk_path else f"{flags.get('work_dir', '')}/registry"
 
 
-def _was_moved(old: str, new: str, facts: Facts) -> bool:
+def _needs_no_move(old: str, new: str, facts: Facts) -> bool:
     """Whether a registry on disk needs no move: the old path has none, or the operator has already copied it."""
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
@@ -202,7 +202,7 @@ def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 def _get_log_quorum(facts: Facts) -> int | None:
     """Return the quorum that a host's master is configured with, or None if the host has no replicated log."""
     master = facts.mesos.master
-    if not master or f"{master.flags.get('work_dir', '')}/{LOG}" not in facts.mesos.data:
+    if not master or f"{master.flags.get('work_dir', '')}/{REPLICATED_LOG}" not in facts.mesos.data:
         return None
     quorum = master.flags.get("quorum", "1")
     return int(quorum) if quorum.isdecimal() else None
@@ -210,14 +210,15 @@ def _get_log_quorum(facts: Facts) -> int | None:
 
 def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: int) -> Problem:
     """Return the refusal for growing from a single master, `before[0]`, to `count` masters."""
-    log = f"{cluster.mesos.master.work_dir}/{LOG}"
+    log = f"{cluster.mesos.master.work_dir}/{REPLICATED_LOG}"
     return Problem(
         "mesos-quorum-from-one",
         (),
         f"one master would become {count}: Apache Mesos cannot migrate the replicated log of a single master, and no "
         "master would lead",
         f"start with an empty registry: `mesosctl stop-cluster --limit {before[0]}`, `mesosctl exec --limit "
-        f"{before[0]} -- mv {log} {log}.old`, `mesosctl bootstrap`, `mesosctl start-cluster`. This forgets {LOST}: "
+        f"{before[0]} -- mv {log} {log}.old`, `mesosctl bootstrap`, `mesosctl start-cluster`. "
+        f"This forgets {REGISTRY_CONTENTS}: "
         "note them first, and set them again afterwards. Tasks and apps keep running",
         may_be_accepted=True,
     )

@@ -19,7 +19,7 @@ from mesosctl.tasks.earlier_releases import named_hosts
 from mesosctl.tasks.network.addresses import AddressFinder, listens_elsewhere
 
 HOST_ADDRESS = "host-address"
-OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
+OTHER_NETWORK_ADVICE = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
 
 
 def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
@@ -114,7 +114,7 @@ def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
                 what = (
                     f"Docker's bridge would take {network}, and cut the host off from {list_some(names, 'addresses')}"
                 )
-                yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK, may_be_accepted=True)
+                yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK_ADVICE, may_be_accepted=True)
 
 
 def binds_address(cluster: Cluster, host: Host) -> bool:

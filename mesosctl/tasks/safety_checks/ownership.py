@@ -13,7 +13,7 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.problems import Problem, merge_problems
-from mesosctl.support.text import SHOWN, quoted_if_unprintable
+from mesosctl.support.text import MAX_LISTED_NAMES, quoted_if_unprintable
 from mesosctl.tasks.ports import port_advice
 
 FOREIGN_IDS = {
@@ -121,5 +121,5 @@ def _get_refusal_id(service: str) -> str:
 
 def _format_names(names: Sequence[str]) -> str:
     """Return the first few file names for a message, with unprintable ones quoted."""
-    printable = [quoted_if_unprintable(name) for name in names[:SHOWN]]
-    return ", ".join(printable) + (" …" if len(names) > SHOWN else "")
+    printable = [quoted_if_unprintable(name) for name in names[:MAX_LISTED_NAMES]]
+    return ", ".join(printable) + (" …" if len(names) > MAX_LISTED_NAMES else "")

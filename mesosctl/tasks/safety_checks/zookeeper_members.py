@@ -35,7 +35,9 @@ from mesosctl.tasks.zookeeper.members import (
     majorities_meet,
 )
 
-RESTORE = "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
+RESTORE_ADVICE = (
+    "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
+)
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
@@ -145,7 +147,7 @@ def _check_empty_ensemble(cluster: Cluster, facts: Mapping[str, Facts]) -> Itera
             tuple(names),
             f"ZooKeeper ran here before, and {directory} is empty now: it would start without the state of Mesos and "
             "Marathon, and every app would be forgotten",
-            f"if a disk is not mounted, mount it. If the data are lost, {RESTORE}",
+            f"if a disk is not mounted, mount it. If the data are lost, {RESTORE_ADVICE}",
             may_be_accepted=True,
         )
 

@@ -12,12 +12,12 @@ import hashlib
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.facts.mesos import Configured
+from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
 from mesosctl.problems import Problem
 from mesosctl.support.text import bracket_ipv6, list_some
-from mesosctl.tasks.common import configuration_directory, has_made_login, zookeeper_logins
+from mesosctl.tasks.common import configuration_directory, has_generated_credentials, zookeeper_logins
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.tasks.status import majority
 
@@ -33,7 +33,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         yield from _check_kept_data_accessible(cluster, facts)
 
 
-def _list_state_owners(facts: Mapping[str, Facts]) -> list[Configured]:
+def _list_state_owners(facts: Mapping[str, Facts]) -> list[ServiceConfiguration]:
     """Return the current configuration of each master and Marathon that has state in ZooKeeper."""
     programs = [
         program for host_facts in facts.values() for program in (host_facts.mesos.master, host_facts.mesos.marathon)
@@ -42,7 +42,7 @@ def _list_state_owners(facts: Mapping[str, Facts]) -> list[Configured]:
 
 
 def _check_ensemble_replaced(
-    cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]
+    cluster: Cluster, facts: Mapping[str, Facts], owners: list[ServiceConfiguration]
 ) -> Iterator[Problem]:
     """Refuse an inventory that has none of the ZooKeeper servers that `owners` use, if its own servers are empty."""
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
@@ -106,7 +106,7 @@ def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) ->
             "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
             "here; a backup can be imported too"
         )
-        if not has_made_login(cluster):  # the login is not one that mesosctl has generated
+        if not has_generated_credentials(cluster):  # the login is not one that mesosctl has generated
             advice = "declare `secure: true` or `zookeeper.credentials` as that cluster did"
 
         yield Problem(
@@ -127,7 +127,7 @@ def _compute_acl_id(login: str) -> str:
 
 def _explain_login_fix(cluster: Cluster) -> str:
     """Return advice on how to get the credentials that the cluster uses now."""
-    if has_made_login(cluster):
+    if has_generated_credentials(cluster):
         return f"this control machine lacks the cluster's passwords: {OBTAIN}"
     return (
         "set zookeeper.credentials to the username and password that the cluster uses now: they are in "

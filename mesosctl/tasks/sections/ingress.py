@@ -39,7 +39,7 @@ def _check_ports(text: str) -> str:
 _PORTS = Text("a port, or a range such as 10000-19999", r"[0-9]{1,5}(-[0-9]{1,5})?", _check_ports)
 _DOMAIN = Text("a host name in lower case, which may begin with `*.`", r"(\*\.)?[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*")
 _EMAIL = Text("a mail address", r"[A-Za-z0-9._+-]+@[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)+")
-_DIRECTORY = Text("an https address", r"https://[A-Za-z0-9.:\[\]-]+(/[A-Za-z0-9._~/%-]*)?")
+_ACME_DIRECTORY_URL = Text("an https address", r"https://[A-Za-z0-9.:\[\]-]+(/[A-Za-z0-9._~/%-]*)?")
 
 
 @frozen(kw_only=True)
@@ -50,7 +50,7 @@ class Acme:
         metadata=inventory_key(BOOLEAN, "You agree to the server's terms of service. Must be true.", example="true")
     )
     email: str | None = setting(None, _EMAIL, "The contact address of the accounts.", example="ops@example.com")
-    directory: str = setting(LETS_ENCRYPT, _DIRECTORY, "The server's directory.")
+    directory: str = setting(LETS_ENCRYPT, _ACME_DIRECTORY_URL, "The server's directory.")
     ca: str | None = setting(
         None, form.AUTHORITIES, "The authority that verifies a private server's HTTPS.", example="acme-ca.pem"
     )

@@ -27,7 +27,7 @@ _URL = re.compile(r"https?://[!-~]+")
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
 _TOKEN = re.compile(r"[@?]|/[\w-]{20,}(/|$)")
 """Matches a URL that seems to contain a secret: credentials, a query, or a long path segment."""
-_ADDRESS = Text("a mail address such as ops@example.com", r"[A-Za-z0-9._%+='-]+@[A-Za-z0-9.-]+")
+_MAIL_ADDRESS = Text("a mail address such as ops@example.com", r"[A-Za-z0-9._%+='-]+@[A-Za-z0-9.-]+")
 
 
 class WebhookKind(CopiedSecretKind):
@@ -92,10 +92,10 @@ class Mail:
 
     to: tuple[str, ...] = field(
         metadata=inventory_key(
-            ListOf(_ADDRESS, minimum=1, example="ops@example.com"), "The recipients.", example="[ops@example.com]"
+            ListOf(_MAIL_ADDRESS, minimum=1, example="ops@example.com"), "The recipients.", example="[ops@example.com]"
         )
     )
-    sender: str = field(metadata=inventory_key(_ADDRESS, "The sender.", name="from", example="alerts@example.com"))
+    sender: str = field(metadata=inventory_key(_MAIL_ADDRESS, "The sender.", name="from", example="alerts@example.com"))
     server: str = field(
         metadata=inventory_key(
             Text("HOST:PORT", parse=_parse_server), "The SMTP server.", example="smtp.example.com:587"

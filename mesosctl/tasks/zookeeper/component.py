@@ -74,7 +74,7 @@ class EnsembleVerdict(StrEnum):
     """The members disagree about the ensemble: their configurations differ."""
 
 
-LEVELS = {EnsembleVerdict.HEALTHY: "good", EnsembleVerdict.NO_QUORUM: "bad", EnsembleVerdict.SPLIT: "bad"}
+DISPLAY_LEVELS = {EnsembleVerdict.HEALTHY: "good", EnsembleVerdict.NO_QUORUM: "bad", EnsembleVerdict.SPLIT: "bad"}
 """How `status` highlights each verdict. Any other verdict is shown as a warning."""
 
 
@@ -113,7 +113,7 @@ class Ensemble:
         if self.verdict in (EnsembleVerdict.HEALTHY, EnsembleVerdict.DEGRADED) and self.members > 1:
             tolerance = f"tolerates {plural(self.to_lose, 'more failure')}"
             details.append(tolerance if self.to_lose else "the next failure will cost the quorum")
-        return Description(self.verdict, details, LEVELS.get(self.verdict, "warning"), self.missing)
+        return Description(self.verdict, details, DISPLAY_LEVELS.get(self.verdict, "warning"), self.missing)
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:

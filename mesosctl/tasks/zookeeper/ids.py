@@ -21,7 +21,7 @@ from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.tasks import identity
 from mesosctl.tasks.zookeeper.members import find_configured_ensembles
 
-HIGHEST = 255
+HIGHEST_ID = 255
 """The highest id that a ZooKeeper server can have."""
 
 Claim = tuple[int, str]
@@ -63,9 +63,9 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
-    if max(servers, default=0) > HIGHEST:
+    if max(servers, default=0) > HIGHEST_ID:
         raise RefusedError(
-            f"the ensemble has given out the id {HIGHEST}, and a new ZooKeeper server needs a higher one",
+            f"the ensemble has given out the id {HIGHEST_ID}, and a new ZooKeeper server needs a higher one",
             fix="write the inventory with `hosts`, and give that server a zookeeper_id that no other one has",
         )
     return ZooKeeperIds(servers=tuple(sorted(servers.items())), retired=tuple(sorted(used - servers.keys())))

@@ -14,13 +14,13 @@ import struct
 from mesosctl.tasks.common.local_http import TLS_CLIENT
 from mesosctl.templates.filters import sh
 
-EMPTY_NODES = 5
+MAX_NODES_WHEN_EMPTY = 5
 """The most znodes that an ensemble has before any client has written to it.
 
 No session is opened on such an ensemble, because the safety checks would mistake the session's transactions for data.
 """
-_SECONDS = 15
-_TIMEOUT_MS = 10_000
+_TEST_TIMEOUT_SECONDS = 15
+_SESSION_TIMEOUT_MS = 10_000
 _CLOSE_SESSION = -11
 """ZooKeeper's opcode for closing a session."""
 
@@ -32,10 +32,10 @@ def _build_send_command(body: bytes) -> str:
 
 
 # ConnectRequest: protocol version, last zxid seen, timeout, session id, password (length and bytes), read-only.
-_CONNECT = _build_send_command(struct.pack(">iqiqi16s?", 0, 0, _TIMEOUT_MS, 0, 16, b"", False))
+_CONNECT = _build_send_command(struct.pack(">iqiqi16s?", 0, 0, _SESSION_TIMEOUT_MS, 0, 16, b"", False))
 # The header of a request: its id (xid) and its opcode.
 _CLOSE = _build_send_command(struct.pack(">ii", 1, _CLOSE_SESSION))
-_OPEN = (
+_OPEN_AND_CLOSE_SESSION = (
     'if [ -n "$tls" ] && command -v openssl >/dev/null',
     "then case $address in *:*) address=[$address] ;; esac",
     f'coproc {{ exec env {TLS_CLIENT} "$address:$port"; }}',
@@ -55,7 +55,8 @@ def build_session_test(locate_server: str) -> str:
 
     `locate_server` has bash commands that set the variables `address`, `port` and `tls`.
     """
-    return f"timeout {_SECONDS} bash -c {sh('; '.join((locate_server, *_OPEN)))} 2>/dev/null"
+    script = "; ".join((locate_server, *_OPEN_AND_CLOSE_SESSION))
+    return f"timeout {_TEST_TIMEOUT_SECONDS} bash -c {sh(script)} 2>/dev/null"
 
 
 def build_in_use_test(variable: str) -> str:
@@ -64,4 +65,4 @@ def build_in_use_test(variable: str) -> str:
     It reads the number of znodes from the reply to `srvr` in the shell variable named `variable`.
     """
     count = f"_nodes=${{{variable}##*Node count: }}"
-    return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {EMPTY_NODES} ] 2>/dev/null; }}'
+    return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {MAX_NODES_WHEN_EMPTY} ] 2>/dev/null; }}'

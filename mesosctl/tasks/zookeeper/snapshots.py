@@ -13,7 +13,7 @@ from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.zookeeper import versions
 from mesosctl.templates.filters import sh
 
-NOTE = "version-2/.mesosctl-log-is-complete"
+MARKER = "version-2/.mesosctl-log-is-complete"
 """The marker's path below the data directory. facts/zookeeper.sh and the server's start script use the same path."""
 SETTING = "snapshot.trust.empty"
 
@@ -24,6 +24,6 @@ def resources(facts: Facts) -> list[Resource]:
     if not (server.lacks_snapshot and versions.needs_no_snapshot(server.version)):
         return []
 
-    path = sh(f"{server.data_dir}/{NOTE}")
+    path = sh(f"{server.data_dir}/{MARKER}")
     name = "permission for a newer ZooKeeper to start without a snapshot"
     return [Command(name=name, check=f"[ -e {path} ]", apply=f"touch {path}")]

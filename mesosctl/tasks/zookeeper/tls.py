@@ -30,10 +30,10 @@ from mesosctl.tasks.zookeeper import versions
 KEYSTORE = f"{CONF}/keystore.pem"
 TRUSTSTORE = f"{CONF}/truststore.pem"
 CLIENT_VARIABLE = "LIBPROCESS_SSL_ZOOKEEPER"
-OLDEST = "3.5.7"
+OLDEST_TLS_VERSION = "3.5.7"
 """The first release whose client port accepts both TLS and plain connections."""
 
-_COMMON = {
+_COMMON_SETTINGS = {
     "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory",
     "client.portUnification": "true",
     "ssl.keyStore.location": KEYSTORE,
@@ -43,7 +43,7 @@ _COMMON = {
     "ssl.quorum.trustStore.location": TRUSTSTORE,
 }
 """The settings of zoo.cfg in every phase except OFF."""
-_SWITCHES = {
+_PHASE_SETTINGS = {
     TlsPhase.ACCEPTED: {"sslQuorum": "false", "portUnification": "true"},
     TlsPhase.USED: {"sslQuorum": "true", "portUnification": "true"},
     TlsPhase.REQUIRED: {"sslQuorum": "true", "portUnification": "false"},
@@ -61,7 +61,11 @@ def build_settings(cluster: Cluster) -> dict[str, str]:
     # Host name verification is off by default, because ZooKeeper looks up its peers' names by reverse DNS, which often
     # returns other names than the inventory's. The verification is not needed, since only this cluster's hosts have
     # certificates from the cluster's CA.
-    return {**_COMMON, _VERIFY_NAMES: cluster.zookeeper.settings.get(_VERIFY_NAMES, "false"), **_SWITCHES[phase]}
+    return {
+        **_COMMON_SETTINGS,
+        _VERIFY_NAMES: cluster.zookeeper.settings.get(_VERIFY_NAMES, "false"),
+        **_PHASE_SETTINGS[phase],
+    }
 
 
 def build_files(cluster: Cluster, host: Host) -> list[Resource]:
@@ -107,8 +111,8 @@ def find_operator_settings(cluster: Cluster) -> list[str]:
     """
     conflicting_names = []
     for name, value in cluster.zookeeper.settings.items():
-        selects_phase = name in _SWITCHES[TlsPhase.REQUIRED]
-        if selects_phase or (name in _COMMON and _COMMON[name] != value):
+        selects_phase = name in _PHASE_SETTINGS[TlsPhase.REQUIRED]
+        if selects_phase or (name in _COMMON_SETTINGS and _COMMON_SETTINGS[name] != value):
             conflicting_names.append(name)
     return conflicting_names
 
@@ -116,7 +120,7 @@ def find_operator_settings(cluster: Cluster) -> list[str]:
 def is_too_old(version: str) -> bool:
     """Whether this release of ZooKeeper cannot be set up for TLS; False if the version is unknown."""
     release = versions.parse_version(version)
-    return bool(release) and release < versions.parse_version(OLDEST)
+    return bool(release) and release < versions.parse_version(OLDEST_TLS_VERSION)
 
 
 def find_too_old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
@@ -192,7 +196,7 @@ def read_configured_phase(server: ZooKeeperFacts) -> TlsPhase:
         return TlsPhase.OFF
 
     # A phase matches if zoo.cfg has all of that phase's settings.
-    matching = (phase for phase, settings in _SWITCHES.items() if settings.items() <= server.settings.items())
+    matching = (phase for phase, settings in _PHASE_SETTINGS.items() if settings.items() <= server.settings.items())
     return next(matching, TlsPhase.OFF)
 
 

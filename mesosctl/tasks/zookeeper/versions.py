@@ -10,7 +10,7 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 
-PACKAGED_SINCE = {"debian": 12, "ubuntu": 23}
+NEWER_THAN_3_4_SINCE = {"debian": 12, "ubuntu": 23}
 """For each operating system, the first release whose ZooKeeper package is newer than 3.4."""
 
 
@@ -23,7 +23,7 @@ def predict_version(cluster: Cluster, facts: Facts) -> str:
         return get_tarball_version(cluster)
 
     os_release = parse_version(facts.os_version)
-    first_newer_release = (PACKAGED_SINCE.get(facts.os_id, 0),)
+    first_newer_release = (NEWER_THAN_3_4_SINCE.get(facts.os_id, 0),)
     return "3.4" if os_release and os_release < first_newer_release else ""
 
 

@@ -143,7 +143,7 @@ def _find_root_login_obstacle(cluster: Cluster, master: Node, node: Node, on: Ca
     """
     try:
         # QUESTION is a script that prints sshd's settings for a login of root from the address `$master`.
-        answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.QUESTION}")
+        answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.SSHD_SETTINGS_COMMAND}")
     except TransportError:
         return ""
     settings = root_login.parse_sshd_settings(answer.stdout.splitlines())

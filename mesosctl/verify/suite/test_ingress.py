@@ -20,7 +20,7 @@ from mesosctl.verify.http import fetch
 from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
 TITLE = "Ingress"
-UNCLAIMED = "-.invalid"
+UNUSED_HOST_NAME = "-.invalid"
 """A host name that no app can have, so that the ingress itself answers a request for it."""
 
 
@@ -42,7 +42,7 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
         ports.append(("https", settings.https_port))
 
     for scheme, port in ports:
-        answer = fetch(host, f"{scheme}://127.0.0.1:{port}", "/", login=None, name=UNCLAIMED)
+        answer = fetch(host, f"{scheme}://127.0.0.1:{port}", "/", login=None, name=UNUSED_HOST_NAME)
         assert b"No app has this host name" in answer.body, f"another program answers at port {port}"
 
 

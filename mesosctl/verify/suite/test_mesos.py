@@ -32,7 +32,7 @@ from mesosctl.verify.services import (
 
 TITLE = "Mesos"
 
-PREFIX = "MESOS_"
+FLAG_PREFIX = "MESOS_"
 """Mesos reads each flag from an environment variable with this prefix."""
 
 
@@ -78,7 +78,7 @@ def has_zookeeper(cluster: Cluster) -> bool:
 @check(Role.MASTER)
 def test_master_environment(host: Host, cluster: Cluster) -> None:
     """mesos-master-env.sh has the declared directories and port"""
-    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", PREFIX)
+    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-master-env.sh", FLAG_PREFIX)
     expected = {
         "work_dir": cluster.mesos.master.work_dir,
         "log_dir": cluster.mesos.log_dir,
@@ -92,7 +92,7 @@ def test_master_environment(host: Host, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
-    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
+    actual = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
     agent = cluster.agent(node)
     expected = {
         "work_dir": agent.work_dir,
@@ -111,8 +111,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_slave_environment(host: Host, cluster: Cluster) -> None:
     """mesos-slave-env.sh, the guide's name for the same file, has the same content"""
-    agent_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
-    slave_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-slave-env.sh", PREFIX)
+    agent_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
+    slave_variables = read_env_file(host, f"{get_config_dir(cluster)}/mesos-slave-env.sh", FLAG_PREFIX)
     assert agent_variables == slave_variables, "the two files differ"
 
 
@@ -204,7 +204,7 @@ def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> N
 @check(Role.AGENT)
 def test_agent_master(host: Host, cluster: Cluster) -> None:
     """The agent uses the masters' address in ZooKeeper"""
-    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", PREFIX)
+    flags = read_env_file(host, f"{get_config_dir(cluster)}/mesos-agent-env.sh", FLAG_PREFIX)
     configured = read_address_flag(host, flags.get("master", ""))
     if has_zookeeper(cluster):
         assert parse_zk_url(configured) == (list_zookeeper_servers(cluster), cluster.mesos.zk_path), (

@@ -20,7 +20,7 @@ from mesosctl.verify.services import assert_restarts_on_exit, assert_running, as
 
 TITLE = "Names"
 
-_AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && getent ahosts leader.mesos"
+_RESOLVE_AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && getent ahosts leader.mesos"
 """A shell command that resolves leader.mesos with the resolv.conf of tasks. It must run in its own mount namespace."""
 
 
@@ -49,7 +49,7 @@ def test_names_start_with_the_host(host: Host) -> None:
 def test_leader_resolves_for_tasks(host: Host) -> None:
     """leader.mesos resolves with the resolv.conf of tasks"""
     assert_running(host, "mesos-names")
-    lookup = host.run("unshare --mount sh -c %s", _AS_TASK)
+    lookup = host.run("unshare --mount sh -c %s", _RESOLVE_AS_TASK)
     assert lookup.rc == 0, lookup.stderr.strip() or "leader.mesos does not resolve"
 
 

@@ -38,7 +38,7 @@ ROOT_ONLY_FILES = (
 """Files with proxy settings that only root's programs read, so that no other user needs access to them."""
 
 
-LOGIN = re.compile(r"//[^/@]*@")
+URL_CREDENTIALS = re.compile(r"//[^/@]*@")
 """Matches the credentials in a URL."""
 
 
@@ -87,8 +87,8 @@ def assert_proxy_urls(
     for scheme, expected_url in get_expected_urls(cluster).items():
         if scheme in schemes:
             actual_url = actual_urls.get(scheme, "").rstrip("/")
-            without_login = LOGIN.sub("//", actual_url) or "no proxy"
-            assert without_login == LOGIN.sub("//", expected_url), f"{scheme} goes to {without_login}"
+            without_login = URL_CREDENTIALS.sub("//", actual_url) or "no proxy"
+            assert without_login == URL_CREDENTIALS.sub("//", expected_url), f"{scheme} goes to {without_login}"
             assert actual_url == expected_url, f"{scheme} goes to the proxy with a different login, or none"
 
 
@@ -175,7 +175,7 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
 
 # Prints each address in ADDRESSES with the host that wget first tries to reach for it. wget and wget2 log that in
 # different words. wget runs in an empty network namespace, so it never really connects.
-TARGETS = r"""
+WGET_TARGETS_SCRIPT = r"""
 data=$(mktemp -d)
 wget() {
 	timeout 20 env -i HOME=/root XDG_DATA_HOME="$data" PATH="$PATH" LC_ALL=C sh -lc \
@@ -195,7 +195,7 @@ def find_wget_targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
     if host.run("command -v wget && unshare -n true").rc != 0:
         return {}
 
-    output = host.run(TARGETS.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
+    output = host.run(WGET_TARGETS_SCRIPT.replace("ADDRESSES", " ".join(map(shlex.quote, addresses)))).stdout
     return {address: target.rstrip(".") for address, _, target in (line.partition(" ") for line in output.splitlines())}
 
 
@@ -236,7 +236,9 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     info = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
     http, https, direct_hosts = info.split("|")
     # `docker info` masks the credentials in a proxy's URL.
-    masked_urls = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in get_expected_urls(cluster).items()}
+    masked_urls = {
+        scheme: URL_CREDENTIALS.sub("//xxxxx:xxxxx@", url) for scheme, url in get_expected_urls(cluster).items()
+    }
     for scheme, actual_url in (("http", http), ("https", https)):
         assert actual_url.rstrip("/") == masked_urls.get(scheme, ""), f"{scheme} goes to {actual_url or 'no proxy'}"
 

@@ -30,7 +30,7 @@ from mesosctl.verify.services import (
 TITLE = "ZooKeeper"
 
 CONFIGURATION = "/etc/zookeeper/conf/zoo.cfg"
-Server = Callable[[Node], Host]
+ConnectToNode = Callable[[Node], Host]
 """The type of the fixture `on`."""
 
 
@@ -53,7 +53,7 @@ def query_server_mode(host: Host, cluster: Cluster) -> str:
     return next((line.removeprefix("Mode: ") for line in answer.stdout.splitlines() if line.startswith("Mode: ")), "")
 
 
-def query_all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
+def query_all_modes(on: ConnectToNode, cluster: Cluster) -> dict[str, str]:
     """Return the mode of each ZooKeeper server by host name.
 
     It is "" for a server that is unreachable or not serving.
@@ -197,7 +197,7 @@ def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None
 
 
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 1)
-def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
+def test_one_zookeeper_leads(on: ConnectToNode, cluster: Cluster) -> None:
     """One server leads, and all others follow it"""
     modes = query_all_modes(on, cluster)
     summary = ", ".join(
@@ -207,7 +207,7 @@ def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
 
 
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 2)
-def test_quorum_survives_a_loss(on: Server, cluster: Cluster) -> None:
+def test_quorum_survives_a_loss(on: ConnectToNode, cluster: Cluster) -> None:
     """The quorum survives the loss of any server"""
     modes = query_all_modes(on, cluster)
     serving = [name for name, server_mode in modes.items() if server_mode in ("leader", "follower")]

@@ -12,7 +12,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import host
 from mesosctl.runtime.agent.core import Settings
-from mesosctl.runtime.agent.program import PREFIX
+from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.agent.views import state_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
@@ -78,7 +78,7 @@ def test_an_executor_from_subscription_to_shutdown(media_type: MediaType) -> Non
     async def check(web: Web, session: aiohttp.ClientSession) -> None:
         web.run(task("a"))
         headers = {"Content-Type": media_type.value, "Accept": media_type.value}
-        url = f"{web.url}{PREFIX}/api/v1/executor"
+        url = f"{web.url}{ROUTE_PREFIX}/api/v1/executor"
         async with session.post(url, data=encode(subscribe(), media_type), headers=headers) as stream:
             assert (stream.status, stream.headers["Content-Type"]) == (200, media_type.value)
             events = event_stream(stream, media_type)

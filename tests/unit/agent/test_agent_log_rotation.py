@@ -7,20 +7,25 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.agent.log_rotation import LOGGER, Limit, parse_logger_limits, rotate
+from mesosctl.runtime.agent.log_rotation import LOGROTATE_MODULE, Limit, parse_logger_limits, rotate
 
 
 def modules(**parameters: str) -> str:
     values = [{"key": key, "value": value} for key, value in parameters.items()]
-    return json.dumps({"libraries": [{"file": "liblogrotate.so", "modules": [{"name": LOGGER, "parameters": values}]}]})
+    return json.dumps(
+        {"libraries": [{"file": "liblogrotate.so", "modules": [{"name": LOGROTATE_MODULE, "parameters": values}]}]}
+    )
 
 
 def test_what_the_flags_say() -> None:
     assert parse_logger_limits(None, None) == {}
-    assert parse_logger_limits(LOGGER, None) == {"stdout": Limit(10 * 2**20, 0), "stderr": Limit(10 * 2**20, 0)}
+    assert parse_logger_limits(LOGROTATE_MODULE, None) == {
+        "stdout": Limit(10 * 2**20, 0),
+        "stderr": Limit(10 * 2**20, 0),
+    }
     flag = modules(max_stdout_size="5MB", logrotate_stdout_options="compress\nrotate 9", max_stderr_size="1KB")
-    assert parse_logger_limits(LOGGER, flag) == {"stdout": Limit(5 * 2**20, 9), "stderr": Limit(1024, 0)}
-    for logger, text in (("other", None), (LOGGER, "{"), (LOGGER, modules(max_stdout_size="much"))):
+    assert parse_logger_limits(LOGROTATE_MODULE, flag) == {"stdout": Limit(5 * 2**20, 9), "stderr": Limit(1024, 0)}
+    for logger, text in (("other", None), (LOGROTATE_MODULE, "{"), (LOGROTATE_MODULE, modules(max_stdout_size="much"))):
         with pytest.raises(ValueError, match=r"Unknown container logger|cannot be read|bytes"):
             parse_logger_limits(logger, text)
 

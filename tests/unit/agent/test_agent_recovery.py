@@ -460,8 +460,8 @@ def test_a_found_agent_is_one_that_registered(tmp_path: Path) -> None:
 def keep_volumes(work_dir: str, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
     keeper = VolumeKeeper(work_dir, 0.0, lambda: 0.0)
     Path(work_dir).mkdir(exist_ok=True)
-    keeper.release(before, now)
-    keeper.keep(before, now)
+    keeper.record_destroyed(before, now)
+    keeper.finish_changes(before, now)
 
 
 def test_volumes_are_made_shown_and_removed(tmp_path: Path) -> None:

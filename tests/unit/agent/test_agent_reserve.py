@@ -11,7 +11,7 @@ import pytest
 from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.recovery import read_checkpoints
-from mesosctl.runtime.agent.reserve import INODES, SIZE, Reserve
+from mesosctl.runtime.agent.reserve import RESERVED_BYTES, RESERVED_INODES, Reserve
 from mesosctl.shared.disk_space import DiskSpace
 from tests.unit.agent.restarts import first_agent, run_journal
 from tests.unit.agent_bench import task
@@ -30,25 +30,25 @@ def test_it_is_given_up_bit_by_bit(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     disk(monkeypatch, 2**20, 2**29, 2**29)
     assert not reserve.fill()
     assert reserve.fill()
-    assert file.stat().st_blocks * 512 >= SIZE
+    assert file.stat().st_blocks * 512 >= RESERVED_BYTES
 
     def write(needed: int) -> str:
-        if file.stat().st_size > SIZE - needed:
+        if file.stat().st_size > RESERVED_BYTES - needed:
             raise OSError(errno.ENOSPC, "No space left on device")
         return "written"
 
     assert reserve.spend(lambda: write(1)) == "written"
-    assert SIZE / 2 < file.stat().st_size < SIZE
-    assert INODES / 2 < len(os.listdir(inodes)) < INODES
+    assert RESERVED_BYTES / 2 < file.stat().st_size < RESERVED_BYTES
+    assert RESERVED_INODES / 2 < len(os.listdir(inodes)) < RESERVED_INODES
     with pytest.raises(OSError, match="No space left"):
-        reserve.spend(lambda: write(SIZE + 1))
+        reserve.spend(lambda: write(RESERVED_BYTES + 1))
     assert (file.stat().st_size, os.listdir(inodes)) == (0, [])
     assert reserve.fill()
-    assert len(os.listdir(inodes)) == INODES
-    assert file.stat().st_size == SIZE
+    assert len(os.listdir(inodes)) == RESERVED_INODES
+    assert file.stat().st_size == RESERVED_BYTES
     with pytest.raises(PermissionError):
         reserve.spend(_forbidden)
-    assert file.stat().st_size == SIZE
+    assert file.stat().st_size == RESERVED_BYTES
 
 
 def _forbidden() -> None:

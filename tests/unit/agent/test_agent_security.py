@@ -9,7 +9,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from mesosctl.runtime.authorization import OBJECTS, Acls
+from mesosctl.runtime.authorization import OBJECT_KEYS, Acls
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
@@ -78,7 +78,7 @@ def test_executors_touch_their_own_containers_only() -> None:
 
 
 def test_operators_touch_the_containers_they_may() -> None:
-    names = [name for name, what in OBJECTS.items() if what == "users"]
+    names = [name for name, what in OBJECT_KEYS.items() if what == "users"]
     lists = acls(**{name: [(some("ops"), some("root")), (ANY, NONE)] for name in names})
 
     async def check(web: Web, session: aiohttp.ClientSession, container_id: str) -> None:

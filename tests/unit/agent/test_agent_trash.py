@@ -77,11 +77,11 @@ class Host:
     def checkpoint(self, *ids: str) -> None:
         self.now += 1
         before, now = self.checkpointed, tuple(map(self.volume, ids))
-        self.keeper.release(before, now)
+        self.keeper.record_destroyed(before, now)
         self.unusable = self.keeper.prepare(before, now)
         now = tuple(volume for volume in now if volume not in [item.volume for item in self.unusable])
         self.checkpointed = now
-        self.keeper.keep(before, now)
+        self.keeper.finish_changes(before, now)
 
     def path(self, id: str) -> Path:
         return volume_path(self.work_dir, self.volume(id))
@@ -272,7 +272,7 @@ def test_a_volume_survives_a_checkpoint_that_failed(tmp_path: Path) -> None:
     host = Host(tmp_path, retention=0)
     host.checkpoint("one")
     host.write("one")
-    host.keeper.release(host.checkpointed, ())
+    host.keeper.record_destroyed(host.checkpointed, ())
     host.sweep()
     host.checkpoint("one", "two")
     assert files_in(host.path("one")) == DATA
@@ -342,7 +342,7 @@ def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypat
 def test_an_entry_that_was_deleted_early_is_remembered_until_it_would_have_expired(tmp_path: Path) -> None:
     host = Host(tmp_path)
     evicted, purged = host.destroyed("a"), host.destroyed("b")
-    host.keeper.trash.condemn(purged)
+    host.keeper.trash.mark_for_deletion(purged)
     for kind in (Kind.CACHED_FILE, Kind.TRASH):
         (garbage,) = asyncio.run(host.keeper.list_garbage(kind))
         asyncio.run(garbage.remove())
@@ -374,14 +374,14 @@ def test_a_deep_entry_of_the_trash_expires_although_an_older_one_cannot_be_delet
     stuck, deep = host.destroyed("a"), host.destroyed("b")
     nest(deep.path)
     assert deep.measure_size().inodes > DEPTH
-    condemn = host.keeper.trash.condemn
+    condemn = host.keeper.trash.mark_for_deletion
 
     def fail_for_one(entry):
         if entry is stuck:
             raise ValueError("unforeseen")
         condemn(entry)
 
-    monkeypatch.setattr(host.keeper.trash, "condemn", fail_for_one)
+    monkeypatch.setattr(host.keeper.trash, "mark_for_deletion", fail_for_one)
     host.now += WEEK
     asyncio.run(host.keeper.sweep())
     assert (stuck.path.exists(), deep.path.exists()) == (True, False)
@@ -444,7 +444,7 @@ def test_received_data_replace_those_of_a_volume_with_its_owner_and_mode(tmp_pat
     host = Host(tmp_path, kind, retention=0.0)
     host.checkpoint("db")
     host.write("db")
-    entry = host.keeper.trash.receive(host.volume("db"))
+    entry = host.keeper.trash.begin_import(host.volume("db"))
     entry.inbox.joinpath("new").write_text("4")
     entry.inbox.chmod(0o710)
     assert entry.inbox.parent.stat().st_mode & 0o077 == 0
@@ -452,7 +452,7 @@ def test_received_data_replace_those_of_a_volume_with_its_owner_and_mode(tmp_pat
     host.sweep()
     (entry,) = host.keeper.trash.list_entries(EntryState.RECEIVING)
 
-    host.keeper.trash.complete(entry)
+    host.keeper.trash.complete_import(entry)
     host.keeper.restore(entry, host.volume("db"))
     assert {path.name for path in host.path("db").glob("[!.]*")} == {"new"}
     assert host.path("db").stat().st_mode & 0o777 == 0o710
@@ -464,9 +464,9 @@ def test_received_data_replace_those_of_a_volume_with_its_owner_and_mode(tmp_pat
 def test_data_that_never_arrive_in_full_are_deleted(tmp_path: Path, kind: str, end: str) -> None:
     host = Host(tmp_path, kind)
     host.checkpoint("db")
-    host.keeper.trash.receive(host.volume("db")).inbox.joinpath("half").write_text("4")
+    host.keeper.trash.begin_import(host.volume("db")).inbox.joinpath("half").write_text("4")
     if end == "another attempt":
-        host.keeper.trash.receive(host.volume("db"))
+        host.keeper.trash.begin_import(host.volume("db"))
     elif end == "expiry":
         host.now += WEEK
     else:

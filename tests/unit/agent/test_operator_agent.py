@@ -5,7 +5,7 @@ from __future__ import annotations
 import aiohttp
 import pytest
 
-from mesosctl.runtime.agent.program import PREFIX
+from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.http.server import MAX_BODY_BYTES
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
@@ -20,7 +20,7 @@ CHANGING = {Call.Type.GET_METRICS, Call.Type.GET_CONTAINERS}
 
 async def ask(web: Web, session: aiohttp.ClientSession, call: Call, media: MediaType, **more: str) -> tuple[int, bytes]:
     headers = {"Content-Type": media.value, "Accept": media.value} | {k.replace("_", "-"): v for k, v in more.items()}
-    async with session.post(f"{web.url}{PREFIX}/api/v1", data=encode(call, media), headers=headers) as answer:
+    async with session.post(f"{web.url}{ROUTE_PREFIX}/api/v1", data=encode(call, media), headers=headers) as answer:
         return answer.status, await answer.read()
 
 
@@ -51,7 +51,7 @@ def test_what_is_refused() -> None:
         assert (status, body) == (406, b"Streaming 'Accept' application/recordio is not supported for GET_HEALTH call")
         headers = {"Content-Type": MediaType.RECORDIO.value, "Message-Content-Type": MediaType.JSON.value}
         length = MAX_BODY_BYTES + 1
-        async with session.post(f"{web.url}{PREFIX}/api/v1", data=b"%d\n" % length, headers=headers) as answer:
+        async with session.post(f"{web.url}{ROUTE_PREFIX}/api/v1", data=b"%d\n" % length, headers=headers) as answer:
             assert answer.status == 400
             assert await answer.text() == f"A record of {length} bytes is more than the {MAX_BODY_BYTES} allowed"
 

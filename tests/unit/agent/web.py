@@ -14,7 +14,7 @@ import aiohttp
 from mesosctl.runtime.agent.endpoints import make_routes
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.nested import NestedContainers
-from mesosctl.runtime.agent.program import PREFIX
+from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
@@ -61,7 +61,7 @@ async def running(web: Web) -> AsyncIterator[aiohttp.ClientSession]:
     port = free_port()
     address = ServerAddress("127.0.0.1", port, "127.0.0.1", port, "localhost")
     app = create_application(
-        PREFIX, make_routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage)
+        ROUTE_PREFIX, make_routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage)
     )
     if web.asked:
         app.middlewares.append(web.asked.middleware())

@@ -15,7 +15,7 @@ from typing import Any
 import yaml
 
 from mesosctl.ansible.gate import ACCEPT
-from mesosctl.ansible.variables import GROUPS, NAME, SETTINGS
+from mesosctl.ansible.variables import DEFAULT_CLUSTER_NAME, GROUPS, SETTINGS
 from mesosctl.ansible.variables import HOST as HOST_VARIABLE
 from mesosctl.inventory.editions import EDITIONS, LATEST
 from mesosctl.inventory.spec import INVENTORY
@@ -97,7 +97,7 @@ def _entry_point(role: str) -> dict[str, Any]:
     own["address"]["description"] = "Where the other hosts reach it. Default: C(ansible_host), or its name in Ansible."
 
     shared = _options(INVENTORY, "", _paths(role))
-    shared["name"] = {"type": "str", "description": "Name of the cluster.", "default": NAME}
+    shared["name"] = {"type": "str", "description": "Name of the cluster.", "default": DEFAULT_CLUSTER_NAME}
     if "defaults" in shared:
         shared["defaults"]["description"] = f"Edition of the defaults. Set it to {LATEST} for a new cluster."
     return {

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.ansible import beyond_the_roles
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import read_bytes
 
 INVENTORY = """\
@@ -32,7 +32,7 @@ marathon: {{flags: {{mesos_authentication_principal: new}}}}
 )
 def test_another_principal_needs_bootstrap_while_apaches_masters_run(distribution, principal, running, is_refused):
     cluster = read_bytes(INVENTORY.format(distribution=distribution).encode(), Path("inventory.yaml")).cluster
-    marathon = Configured(flags={"mesos_authentication_principal": principal}, started=True)
+    marathon = ServiceConfiguration(flags={"mesos_authentication_principal": principal}, started=True)
     facts = replace(make_typical_facts("debian"), running=frozenset(running), mesos=MesosFacts(marathon=marathon))
     context = SimpleNamespace(cluster=cluster, facts={"h1": facts}, limit=SimpleNamespace(hosts=cluster.hosts))
 

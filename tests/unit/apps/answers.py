@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.clients.answers import QueueAnswer, ShownSpec
+from mesosctl.clients.answers import AppOrPod, QueueAnswer
 from mesosctl.clients.state import AppState, build_states
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 
@@ -65,8 +65,8 @@ def diagnosis(status: str = "running", **more: Any) -> Json:
     return {"id": "/web", "kind": "app", "status": status, "instances": {}, **more}
 
 
-def answered(shown: Json) -> ShownSpec:
-    return ShownSpec(msgspec.convert(shown, AppAnswer), shown)
+def answered(shown: Json) -> AppOrPod:
+    return AppOrPod(msgspec.convert(shown, AppAnswer), shown)
 
 
 def queued(items: Any) -> list[QueueAnswer]:

@@ -25,7 +25,7 @@ class Stored:
         self.verdict = self.routes = self.names = lambda _: None
         self.deployments = self.pods = list
 
-    def settings(self) -> InfoAnswer:
+    def cached_info(self) -> InfoAnswer:
         return msgspec.convert(self._info, InfoAnswer)
 
     def group(self, id: str) -> Json:

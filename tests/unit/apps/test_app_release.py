@@ -22,7 +22,7 @@ from mesosctl.definitions.files import Definition, expand_folders
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
-from mesosctl.inspection.apps.diff import diff_update, format_contrast
+from mesosctl.inspection.apps.diff import diff_update, format_old_and_new
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import with_volumes_of_rollbacks
@@ -395,7 +395,7 @@ def test_pods_are_selected_by_labels_as_apps_are(selector: str, matches: bool) -
 
 def test_long_values_are_shortened_around_their_difference() -> None:
     image = "registry.example.com/" + "team/" * 20 + "shop:"
-    assert [text[-8:] for text in format_contrast(f"{image}41", f"{image}42")] == ['shop:41"', 'shop:42"']
+    assert [text[-8:] for text in format_old_and_new(f"{image}41", f"{image}42")] == ['shop:41"', 'shop:42"']
 
 
 def test_control_characters_are_shown_and_colours_dropped() -> None:

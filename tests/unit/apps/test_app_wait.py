@@ -8,10 +8,17 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.clients.answers import DeploymentAnswer, QueueAnswer, ShownSpec
+from mesosctl.clients.answers import AppOrPod, DeploymentAnswer, QueueAnswer
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
-from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, watch_deployments
+from mesosctl.inspection.apps.waiting import (
+    POLL_SECONDS,
+    UNREADY_GRACE_SECONDS,
+    DeploymentError,
+    Snapshot,
+    WaitGoal,
+    watch_deployments,
+)
 from mesosctl.transport import TransportError
 from tests.unit.apps.answers import (
     BEGUN,
@@ -99,7 +106,7 @@ class Script:
         listed = [{"id": id, "currentStep": 1, "totalSteps": 2, "currentActions": [action]} for id in scene[0]]
         return msgspec.convert(listed, list[DeploymentAnswer])
 
-    def apps(self, **_: Any) -> list[ShownSpec]:
+    def apps(self, **_: Any) -> list[AppOrPod]:
         return [answered(self._now[1])] if self._now[1] else []
 
     def pod(self, id: str) -> Json:
@@ -184,10 +191,10 @@ class TestFollow:
     def test_cancelled(self) -> None:
         script = Script((["d-1"], app()), ([], app()))
         with pytest.raises(DeploymentError, match="d-1 has ended, but /web has 0 of 1 running"):
-            list(followed(script, timeout=10 * GRACE))
+            list(followed(script, timeout=10 * UNREADY_GRACE_SECONDS))
 
     def test_an_instance_that_fails_as_the_deployment_ends_has_time_to_come_back(self) -> None:
-        away = [([], app())] * int(GRACE / EVERY - 2)
+        away = [([], app())] * int(UNREADY_GRACE_SECONDS / POLL_SECONDS - 2)
         assert list(followed(Script((["d-1"], app(task())), *away, ([], app(task())))))
 
     def test_until_it_is_gone(self) -> None:
@@ -212,6 +219,6 @@ class TestFollow:
                 task(), diagnosis=diagnosis(urls=[{"url": "http://web/", "portIndex": 0, "state": url_state}])
             )
 
-        pending = [scene("pending")] * int(2 * GRACE / EVERY)
+        pending = [scene("pending")] * int(2 * UNREADY_GRACE_SECONDS / POLL_SECONDS)
         assert len(list(followed(Script(*pending, scene("served"))))) == len(pending) + 1
         assert len(list(followed(Script(scene("unknown"))))) == 1

@@ -26,7 +26,7 @@ from mesosctl.tasks.status import HostStatus
 
 SHOP, DIRECTORY = "shop.example", "https://127.0.0.1:1/dir"
 AUTHORITY = certificates.create_ca("test", datetime.now(UTC))
-LIFETIME = (certificates.VALID + certificates.CLOCKS_DIFFER).total_seconds()
+LIFETIME = (certificates.HOST_CERTIFICATE_LIFETIME + certificates.CLOCK_SKEW_ALLOWANCE).total_seconds()
 
 
 def chain_for(*names, at=None):

@@ -74,7 +74,7 @@ def test_the_ingress_follows_a_task_that_binds_host_after_it_was_routed(tmp_path
         return choose_address([DEBIAN], own_address)
 
     monkeypatch.setattr(feed_module, "look_up_host", look_up_host)
-    monkeypatch.setattr(feed_module, "_LISTENERS_SECONDS", 0.01)
+    monkeypatch.setattr(feed_module, "_LOOPBACK_CHECK_SECONDS", 0.01)
 
     async def addresses_before_and_after(task):
         route = IngressRoute("/web", 0, upstreams=(Upstream("web.1", "h1", task.getsockname()[1]),))

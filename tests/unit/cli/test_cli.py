@@ -297,13 +297,13 @@ class TestReset:
 
     def test_services_of_former_roles_end(self, inventory: Path) -> None:
         services = frozenset({"zookeeper", "mesos-master", "mesos-agent"})
-        found = self.resources(inventory, reset.FORMER, installed=services)
+        found = self.resources(inventory, reset.FORMER_SERVICES, installed=services)
         assert list(found) == ["service zookeeper", "service mesos-master"]
 
     def test_files_of_former_roles_and_settings_are_removed(self, inventory: Path) -> None:
         packages = ("libzookeeper-java", "docker.io")
         found = self.resources(
-            inventory, reset.EARLIER, packages=packages, prefixes=("/usr",), homes=("/opt/marathon",)
+            inventory, reset.LEFTOVERS, packages=packages, prefixes=("/usr",), homes=("/opt/marathon",)
         )
         assert {
             "packages libzookeeper-java",

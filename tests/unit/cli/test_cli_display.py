@@ -197,7 +197,7 @@ class TestLines:
 
     def test_a_slow_step_is_named_while_it_runs(self, monkeypatch: pytest.MonkeyPatch) -> None:
         printed = queue.Queue()
-        monkeypatch.setattr(run_log, "SLOW_STEP", 0)
+        monkeypatch.setattr(run_log, "SLOW_STEP_SECONDS", 0)
         monkeypatch.setattr(run_log, "log_line", printed.put)
         StageLog(["h1"]).resource_started("h1", "packages", "packages docker.io")
         assert [printed.get(timeout=60) for _ in range(2)][1] == "  in progress on h1: packages docker.io …"

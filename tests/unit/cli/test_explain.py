@@ -9,7 +9,7 @@ import pytest
 from click.testing import CliRunner
 
 from mesosctl.cli import root
-from mesosctl.engine.failure_causes import SIGNS
+from mesosctl.engine.failure_causes import KNOWN_CAUSES
 from mesosctl.errors import UsageError
 from mesosctl.inspection.check import CHECKS
 from mesosctl.problems import Problem
@@ -40,7 +40,7 @@ def ids_of(expression, module):
 
 
 def test_every_id_in_use_is_declared():
-    used = UNHEALTHY | {sign[0] for sign in SIGNS}
+    used = UNHEALTHY | {sign[0] for sign in KNOWN_CAUSES}
     for module, tree in modules().items():
         for node in ast.walk(tree):
             match node:

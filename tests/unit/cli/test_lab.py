@@ -200,7 +200,7 @@ def test_without_docker(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     monkeypatch.setenv("PATH", str(tmp_path))
     said = refusal(capsys, "up")
     assert "docker is not installed" in said
-    assert docker.INSTALL in said
+    assert docker.INSTALL_COMMAND in said
 
 
 @pytest.mark.needs(needs.HOSTS)

@@ -50,7 +50,7 @@ ROOTS: dict[str, Any] = {
     f"agent:{trash.TRASH}/": trash.TrashRecord,
     f"agent:{volume_keeper.CREATED}": dict[str, float],
     f"agent:{evictions.EVICTED}": list[evictions.Eviction],
-    f"agent:{image_pruning.RECORD}": image_pruning.PullRecord,
+    f"agent:{image_pruning.RECORD_FILE}": image_pruning.PullRecord,
     f"checkpoint:{checkpoint.BOOT_ID}": str,
     f"checkpoint:{checkpoint.STARTS}": int,
     f"checkpoint:{checkpoint.RESOURCES}": tuple[Resource, ...],

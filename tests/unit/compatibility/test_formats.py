@@ -13,7 +13,7 @@ import pytest
 
 from mesosctl.runtime.agent import recovery
 from mesosctl.runtime.atomic_files import write_durably
-from mesosctl.runtime.coordination.registry import NAME, FileStorage, MemoryStorage
+from mesosctl.runtime.coordination.registry import FILE_NAME, FileStorage, MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.stored_data import UnknownFormatError, read_counter
 
@@ -28,7 +28,7 @@ def files(folder: Path) -> dict[str, bytes]:
 
 
 def test_a_registry_in_a_file(tmp_path: Path) -> None:
-    path = tmp_path / NAME
+    path = tmp_path / FILE_NAME
     path.write_bytes(b"%08x %b\nunheard of" % (zlib.crc32(MARKER), MARKER))
     before = path.read_bytes()
     with pytest.raises(UnknownFormatError, match=str(path) + REFUSED):

@@ -48,7 +48,7 @@ def told(tmp_path: Path, key: str) -> set[str]:
 
 def test_a_release_has_what_it_lists_whatever_its_modules(tmp_path):
     listed = "# trash\njobs  unlike names\ningress_policy\n"
-    lacked = lacked_by(tmp_path, {features.LIST: listed, FEATURE_MODULES["users"]: ""})
+    lacked = lacked_by(tmp_path, {features.FEATURE_LIST_PATH: listed, FEATURE_MODULES["users"]: ""})
     assert lacked == set(features.list_names()) - {"jobs", "ingress_policy"}
 
 
@@ -63,7 +63,7 @@ def test_the_list_keeps_the_features_of_earlier_releases():
 
 def test_hosts_get_the_list_with_the_runtime():
     platform = Platform(interpreter="/usr/bin/python3", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
-    assert f"{SITE_PACKAGES}/mesosctl/{features.LIST}" in bundled.collect_entries(platform, {})
+    assert f"{SITE_PACKAGES}/mesosctl/{features.FEATURE_LIST_PATH}" in bundled.collect_entries(platform, {})
 
 
 def test_credentials_that_were_added_removed_or_changed_are_told_without_their_secrets(tmp_path):

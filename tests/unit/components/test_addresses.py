@@ -7,7 +7,7 @@ import pytest
 from mesosctl.facts import make_typical_facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
@@ -65,7 +65,7 @@ def installed(facts, *known_as, servers=(), agent=None, **of_mesos):
     """With our mark, and an agent that has run with these flags."""
     mark = ClusterRecord(name="shop", servers=tuple(servers), addresses=known_as)
     flags = {"work_dir": "/var/lib/mesos/agent", "port": "5051", "containerizers": "docker,mesos", **(agent or {})}
-    program = Configured(runtime="bundled", started=True, flags=flags) if agent else None
+    program = ServiceConfiguration(runtime="bundled", started=True, flags=flags) if agent else None
     mesos = MesosFacts(agent=program, installed=frozenset({"mesos-agent"} if agent else ()), **of_mesos)
     return replace(facts, identity=IdentityFacts(record=mark), mesos=mesos, enabled=frozenset({"zookeeper"}))
 

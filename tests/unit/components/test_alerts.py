@@ -88,7 +88,7 @@ def test_protected_alertmanagers_share_an_identity_and_get_all_alerts(tmp_path: 
     cluster = load(tmp_path, WEBHOOK)
     first, second = files(cluster), files(cluster, "p1")
     assert first[alertmanager.GOSSIP_IDENTITY] == second[alertmanager.GOSSIP_IDENTITY]
-    assert "--cluster.peer=10.0.0.2:9094" in first[alertmanager.SCRIPT].content
+    assert "--cluster.peer=10.0.0.2:9094" in first[alertmanager.START_SCRIPT].content
     assert first[configuration.ALERTS_PASSWORD].content != first[configuration.METRICS_PASSWORD].content
     (own,) = yaml.safe_load(first[configuration.CONFIGURATION].content)["alerting"]["alertmanagers"]
     assert own["static_configs"] == [{"targets": ["10.0.0.1:9093"]}, {"targets": ["10.0.0.2:9093"]}]
@@ -99,7 +99,7 @@ def test_protected_alertmanagers_share_an_identity_and_get_all_alerts(tmp_path: 
 def test_unprotected_alertmanager_listens_on_loopback_and_still_needs_a_login(tmp_path: Path) -> None:
     written = files(load(tmp_path, WEBHOOK, secure=False, alertmanagers=["mine:9093"]))
     assert {"--web.listen-address=127.0.0.1:9093", "--cluster.listen-address="} <= set(
-        written[alertmanager.SCRIPT].content.split()
+        written[alertmanager.START_SCRIPT].content.split()
     )
     assert list(json.loads(written[alertmanager.WEB].content)) == ["basic_auth_users"]
     targets = yaml.safe_load(written[configuration.CONFIGURATION].content)["alerting"]["alertmanagers"]
@@ -165,7 +165,7 @@ def test_node_exporter_reports_the_service_of_every_component(tmp_path: Path) ->
     ],
 )
 def test_log_keeps_the_reason_of_a_failure_but_not_the_token(tmp_path: Path, error: str, reason: str) -> None:
-    functions = files(load(tmp_path, WEBHOOK))[alertmanager.SCRIPT].content.partition("\nexec /")[0]
+    functions = files(load(tmp_path, WEBHOOK))[alertmanager.START_SCRIPT].content.partition("\nexec /")[0]
     for line in (
         f'msg="Notify for alerts failed" err="mesosctl/webhook[0]: notify retry canceled after 2 attempts: {error}"',
         f'level=warn receiver=mesosctl integration=webhook[1] msg="Notify attempt failed" attempts=1 err="{error}"',

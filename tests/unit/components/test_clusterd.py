@@ -62,7 +62,7 @@ def test_a_bundle_takes_the_repository_of_its_system(tmp_path: Path) -> None:
 def test_hosts_with_a_source_get_no_second_one(tmp_path: Path) -> None:
     cluster = loaded(tmp_path, "distribution: {name: clusterd, mirror: none}")
     written = [item.path for item in package.resources(cluster, cluster.hosts[0], DEBIAN) if isinstance(item, File)]
-    assert os_packages.SOURCES not in written
+    assert os_packages.APT_SOURCE_FILE not in written
 
 
 def test_the_name_alone_sets_prefix_and_flags(tmp_path: Path) -> None:

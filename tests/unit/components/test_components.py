@@ -14,7 +14,7 @@ import mesosctl
 from mesosctl import tasks
 from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import GIVEN_ROLES, Role
+from mesosctl.model import LISTED_ROLES, Role
 from mesosctl.operations.upgrade import features
 from mesosctl.resources.types import Directory, File, FileReverted, Service, ServiceRemoved
 from mesosctl.tasks import components, ports
@@ -35,7 +35,7 @@ def for_all(chosen):
 
 def loaded(**settings):
     """An inventory whose one host has every component."""
-    hosts = {"h1": {"address": "10.0.0.1", "zookeeper_id": 1, "roles": GIVEN_ROLES}}
+    hosts = {"h1": {"address": "10.0.0.1", "zookeeper_id": 1, "roles": LISTED_ROLES}}
     document = {"name": "components", "hosts": hosts, **settings}
     document["names"] = {"enabled": True, **document.get("names", {})}
     return read_bytes(json.dumps(document).encode(), Path("inventory.yaml"))
@@ -158,7 +158,7 @@ def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, c
         ((), ["zookeeper", "mesos", "mesos_service", "marathon", "ingress_service", "names_service"]),
         ((Role.MASTER,), ["zookeeper", "marathon", "ingress_service", "names_service"]),
         ((Role.AGENT, Role.MARATHON), ["zookeeper", "ingress_service"]),
-        (GIVEN_ROLES, []),
+        (LISTED_ROLES, []),
     ],
 )
 def test_ansible_removes_only_what_no_role_of_the_host_has_applied(cluster, roles, modules):

@@ -54,7 +54,7 @@ def test_other_hosts_do_not_get_it_and_lose_only_ours(other):
         name for name in ids(**other, docker_engine=replace(OURS, has_own_live_restore=False)) if SETTING in name
     ]
 
-    files = OwnershipFacts(paths=frozenset({live_restore.DROP_IN, live_restore.SCRIPT}))
+    files = OwnershipFacts(paths=frozenset({live_restore.DROP_IN, live_restore.SHUTDOWN_SCRIPT}))
     declared = ids(**other, docker_engine=OURS, ownership=files)
     assert declared.index(f"removal of {SETTING}") < declared.index(f"file {live_restore.DROP_IN}")
 

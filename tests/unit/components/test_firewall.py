@@ -20,7 +20,7 @@ from mesosctl.facts.firewall import FirewallRule
 from mesosctl.inspection.check.all_checks import run_all_checks
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role, learned
+from mesosctl.model import LISTED_ROLES, Cluster, FirewallMode, Role, learned
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.model.origins import Learned
 from mesosctl.problems import Severity
@@ -64,7 +64,7 @@ def missing(*lines: str, host: str = "m1", text: str = INVENTORY) -> list[Firewa
 
 
 def test_the_documented_table_has_every_port() -> None:
-    cluster = cluster_of(f"name: c\nhosts:\n  h: {{roles: [{', '.join(GIVEN_ROLES)}], zookeeper_id: 1}}\n")
+    cluster = cluster_of(f"name: c\nhosts:\n  h: {{roles: [{', '.join(LISTED_ROLES)}], zookeeper_id: 1}}\n")
     rows = [
         f"| {port.span} | {port.what} | `{'.'.join(map(str, port.path))}` | "
         f"{', '.join(role for role in Role if role in port.callers)} | {'yes' if port.for_users else 'no'} |"

@@ -15,7 +15,7 @@ import pytest
 
 from mesosctl.engine.run import ApplyingRun
 from mesosctl.facts import Facts, make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.model import Cluster, Host, MarathonSettings, Mesos, MesosMaster, Role
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.operations.parts import principal as engine
@@ -188,7 +188,7 @@ def test_nothing_is_due_where_the_master_knows_the_principal() -> None:
 @pytest.mark.parametrize(("running", "due"), [({"mesos-master"}, True), (set(), False)], ids=["runs", "is stopped"])
 def test_it_is_due_in_a_cluster_that_runs_whatever_its_master_answers(running: set[str], due: bool) -> None:
     played = Played(Status.OK)
-    its = MesosFacts(marathon=Configured(started=True, flags={"mesos_authentication_principal": "old"}))
+    its = MesosFacts(marathon=ServiceConfiguration(started=True, flags={"mesos_authentication_principal": "old"}))
     played.facts["m1"] = replace(make_typical_facts("debian"), mesos=its, running=frozenset(running))
     assert engine.is_due(cast(ApplyingRun, played), CLUSTER) is due
 
@@ -219,8 +219,8 @@ def test_marathon_stays_as_it_is_if_an_agent_is_missing() -> None:
 )
 def test_the_safety_check_leaves_it_to_a_run_with_all_hosts(runtime: str, hosts: int, refused: bool) -> None:
     its = MesosFacts(
-        master=Configured(runtime=runtime, started=True),
-        marathon=Configured(runtime="bundled", started=True, zk_path=CLUSTER.marathon.zk_path),
+        master=ServiceConfiguration(runtime=runtime, started=True),
+        marathon=ServiceConfiguration(runtime="bundled", started=True, zk_path=CLUSTER.marathon.zk_path),
     )
     facts: dict[str, Facts] = {
         each.name: replace(make_typical_facts("debian"), mesos=its) for each in CLUSTER.hosts[:hosts]

@@ -16,10 +16,10 @@ from mesosctl import tasks
 from mesosctl.engine import claim_conflicts
 from mesosctl.engine.limit import Limit
 from mesosctl.facts import Facts, make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import GIVEN_ROLES, Cluster
+from mesosctl.model import LISTED_ROLES, Cluster
 from mesosctl.operations.setup import reset
 from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, format_entries
@@ -37,7 +37,7 @@ OWNER = {"owner": getpass.getuser(), "group": grp.getgrgid(os.getgid()).gr_name}
 
 
 def inventory(settings: str = ""):
-    text = f"name: c\nhosts: {{h1: {{address: 10.0.0.1, zookeeper_id: 1, roles: [{', '.join(GIVEN_ROLES)}]}}}}\n"
+    text = f"name: c\nhosts: {{h1: {{address: 10.0.0.1, zookeeper_id: 1, roles: [{', '.join(LISTED_ROLES)}]}}}}\n"
     text += f"names: {{enabled: true}}\n{settings}"
     return read_bytes(text.encode(), Path("inventory.yaml"))
 
@@ -224,7 +224,7 @@ def reset_data(host: LocalHost, facts: Facts) -> None:
 @pytest.mark.parametrize("evidence", ["record", "configuration", "none"])
 def test_reset_deletes_only_what_our_services_wrote(host: LocalHost, evidence: str) -> None:
     host.put(*(f"data/{path}" for path in OF_THE_AGENT | OF_OTHERS))
-    configured = Configured(flags={"work_dir": host.data().path})
+    configured = ServiceConfiguration(flags={"work_dir": host.data().path})
     installed = frozenset({"mesos-agent"} if evidence == "configuration" else ())
     if evidence == "record":
         host.apply([host.data()])
@@ -239,7 +239,7 @@ def test_reset_deletes_the_folder_that_apaches_agent_leaves_empty(host: LocalHos
     (host.folder / "data/provisioner").mkdir()
     host.put(*theirs)
 
-    reset_data(host, replace(NEW, mesos=MesosFacts(agent=Configured(flags={"work_dir": host.data().path}))))
+    reset_data(host, replace(NEW, mesos=MesosFacts(agent=ServiceConfiguration(flags={"work_dir": host.data().path}))))
 
     assert ((host.folder / "data/provisioner").exists(), host.files("data")) == (bool(theirs), set(theirs))
 
@@ -251,7 +251,9 @@ def test_a_pattern_for_more_than_a_services_entries_never_reaches_a_host(pattern
 
 
 def test_reset_ends_the_tasks_of_a_stopped_agent_without_systemd(host: LocalHost) -> None:
-    facts = replace(NEW, init="script", mesos=MesosFacts(agent=Configured(flags={"work_dir": f"{host.folder}/a"})))
+    facts = replace(
+        NEW, init="script", mesos=MesosFacts(agent=ServiceConfiguration(flags={"work_dir": f"{host.folder}/a"}))
+    )
     (command,) = agent.COMPONENT.before_reset(facts)
     isolated = "unit() { loaded= active=; }; task_containers() { :; }; _agent=0\n"
     check, revert = (

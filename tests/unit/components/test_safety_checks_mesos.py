@@ -17,7 +17,7 @@ import pytest
 from mesosctl.clients.master import parse_agent
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inventory.load import read
 from mesosctl.model import (
@@ -80,13 +80,17 @@ def in_place(made: Cluster, name: str, *, runtime: str = "bundled", **changes: A
     if its.has(Role.MASTER):
         path = made.mesos.zk_path if servers else ""
         flags = master_flags(made, its)
-        found["master"] = Configured(runtime=runtime, started=True, flags=flags, zk_path=path, zookeeper=servers)
+        found["master"] = ServiceConfiguration(
+            runtime=runtime, started=True, flags=flags, zk_path=path, zookeeper=servers
+        )
     if its.has(Role.AGENT):
-        found["agent"] = Configured(runtime=runtime, started=True, flags=agent_flags(made, its))
+        found["agent"] = ServiceConfiguration(runtime=runtime, started=True, flags=agent_flags(made, its))
     if its.has(Role.MARATHON):
         flags = dict(made.marathon.flags)
         path = made.marathon.zk_path
-        found["marathon"] = Configured(runtime=runtime, started=True, flags=flags, zk_path=path, zookeeper=servers)
+        found["marathon"] = ServiceConfiguration(
+            runtime=runtime, started=True, flags=flags, zk_path=path, zookeeper=servers
+        )
     return has(**(found | changes))
 
 
@@ -350,7 +354,7 @@ def test_changes_that_prevent_an_agent_from_starting(
         }
         agent = MesosAgent(**declared, flags={"reconfiguration_policy": policy})  # type: ignore[arg-type]
         made = replace(old, mesos=Mesos(agent=agent))
-        was = Configured(runtime="bundled", started=True, flags={**agent_flags(old, AGENT), **before})
+        was = ServiceConfiguration(runtime="bundled", started=True, flags={**agent_flags(old, AGENT), **before})
         assert ids(made, {"a1": has(agent=was, tasks=TASKS)}) == ([] if allowed else ["agent-identity"])
         assert ids(made, {"a1": has(agent=was, volume_paths=("/v",))}) == ([] if allowed else ["agent-identity"])
         assert not ids(made, {"a1": has(agent=was)}), "an empty one becomes a new agent"
@@ -493,7 +497,7 @@ def _tarball(folder: Path, program: str) -> MesosTarball:
 def test_flags_that_an_agent_rejects_can_be_undone(rejected: bool, expected: list[str]) -> None:
     made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
     flags = {**agent_flags(made, made.host("a2")), "port": "6051"}
-    agent = Configured(runtime="bundled", started=True, flags=flags, rejected=rejected)
+    agent = ServiceConfiguration(runtime="bundled", started=True, flags=flags, rejected=rejected)
     assert ids(made, {"a2": in_place(made, "a2", agent=agent, tasks=TASKS)}) == expected
 
 
@@ -501,7 +505,7 @@ def test_a_restore_that_cannot_finish_stops_no_service() -> None:
     made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
     servers = {each.name: NEW for each in ENSEMBLE}
     check_login(made, {**servers, "m1": in_place(made, "m1")})
-    other = has(master=Configured(started=True, zookeeper=SERVERS, login="another"))
+    other = has(master=ServiceConfiguration(started=True, zookeeper=SERVERS, login="another"))
     with pytest.raises(MesosctlError, match="different credentials"):
         check_login(made, {**servers, "m1": other})
 

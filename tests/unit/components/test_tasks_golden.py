@@ -262,7 +262,7 @@ def test_files_that_follow_from_the_roles_of_a_host(case: str) -> None:
             attributes={"other": "yes"},
             resources={"cpus": "99"},
         )
-        for component in set(COMPONENT_NAMES) - rendered.OWN:
+        for component in set(COMPONENT_NAMES) - rendered.HOST_SPECIFIC_COMPONENTS:
             one, two = (rendered.render_component(component, cluster, each, facts) for each in (host, other))
             assert one == two, component
     assert rendered.render_all_hosts(cluster, facts) == {

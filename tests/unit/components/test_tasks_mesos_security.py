@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command, File, FileReverted
@@ -141,7 +141,7 @@ def test_another_prefix_takes_the_key_of_the_executors_along(cluster: Cluster, t
     old.write_text("key")
     moved = replace(cluster, mesos=replace(cluster.mesos, prefix=str(tmp_path)))
     (tmp_path / "etc/mesos").mkdir(parents=True)
-    agent = Configured(flags={"jwt_secret_key": f"file://{old}"})
+    agent = ServiceConfiguration(flags={"jwt_secret_key": f"file://{old}"})
     facts = replace(make_typical_facts("debian"), mesos=MesosFacts(agent=agent))
     [made] = [item for item in mesos.resources(moved, moved.host("a1"), facts) if isinstance(item, Command)]
     subprocess.run(["sh", "-c", f"record() {{ :; }}; {made.apply}"], check=True)

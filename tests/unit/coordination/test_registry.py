@@ -117,7 +117,7 @@ def test_the_file_keeps_what_was_written(tmp_path: Path) -> None:
 
 def test_an_unfinished_line_was_never_written(tmp_path: Path) -> None:
     using(tmp_path, some_changes)
-    file = tmp_path / registry.NAME
+    file = tmp_path / registry.FILE_NAME
     whole = file.read_bytes()
     last = whole.splitlines(keepends=True)[-1]
     for length in range(1, len(last) + 1):
@@ -132,7 +132,7 @@ def test_an_unfinished_line_was_never_written(tmp_path: Path) -> None:
 
 def test_damage_before_the_end_is_reported(tmp_path: Path) -> None:
     using(tmp_path, some_changes)
-    file = tmp_path / registry.NAME
+    file = tmp_path / registry.FILE_NAME
     file.write_bytes(b"x" + file.read_bytes()[1:])
     with pytest.raises(OSError, match="damaged at byte 0"):
         using(tmp_path, nothing)
@@ -153,7 +153,7 @@ def test_a_file_of_old_changes_is_rewritten(tmp_path: Path, monkeypatch: pytest.
         await storage.apply({"kept": b"1"})
         for number in range(500):
             await storage.apply({"changed": b"%d" % number})
-        assert (tmp_path / registry.NAME).stat().st_size < 2000
+        assert (tmp_path / registry.FILE_NAME).stat().st_size < 2000
         await storage.apply({"last": b"2"})
 
     using(tmp_path, many)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.engine import audit, lock
-from mesosctl.engine.failure_causes import SIGNS, classify_failure
+from mesosctl.engine.failure_causes import KNOWN_CAUSES, classify_failure
 from mesosctl.engine.gather import FactsReader
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.limit import parse
@@ -27,7 +27,7 @@ from mesosctl.engine.rolling import (
 )
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts, ListeningPort, make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.report import HostFailure, HostReport, Report, Result, Status
@@ -92,9 +92,9 @@ class TestRolling:
     )
     def test_the_dry_run_distinguishes_restart_and_start(self, said: str, restarts: bool) -> None:
         look = ResultReader([Service(name="x")], "n", mask=str)
-        look.line("n 0 member follower")
-        look.line(f"n 0 does {said}")
-        look.line("n 0 pending a restart in a message decides nothing")
+        look.read_line("n 0 member follower")
+        look.read_line(f"n 0 does {said}")
+        look.read_line("n 0 pending a restart in a message decides nothing")
         assert read_member_state(look) == RollingMember("follower", restarts)
 
 
@@ -181,7 +181,7 @@ class TestAudit:
         assert [record["run"] for record in audit.read_runs(made)] == ["r1"]
 
 
-@pytest.mark.parametrize(("cause", "sign"), [(cause, sign) for cause, signs, _ in SIGNS for sign in signs])
+@pytest.mark.parametrize(("cause", "sign"), [(cause, sign) for cause, signs, _ in KNOWN_CAUSES for sign in signs])
 def test_causes_are_recognised_in_what_tools_print(cause: str, sign: str) -> None:
     error = classify_failure("m1", Result(resource="packages x", status=Status.FAILED, message=f"E: {sign}: x"))
     assert error.cause == cause
@@ -278,7 +278,7 @@ class TestRefusals:
     def refusing(self, tmp_path: Path) -> tuple[Cluster, dict[str, Facts]]:
         grown = cluster(tmp_path, mesos=Mesos(quorum=2), distribution="preinstalled")
         log = "/var/lib/mesos/replicated_log"
-        master = Configured(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
+        master = ServiceConfiguration(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
         its = MesosFacts(master=master, data=frozenset({log}))
         return grown, {"m1": dataclasses.replace(make_typical_facts("debian"), mesos=its)}
 

@@ -6,10 +6,12 @@ from importlib.resources import files
 
 import pytest
 
-from mesosctl.resources.program import PARTS, assemble
+from mesosctl.resources.program import PRELUDE_FILES, assemble
 
 DEFINITION = re.compile(r"^(\w+)\(\)", re.MULTILINE)
-FUNCTIONS = DEFINITION.findall("".join(files("mesosctl.resources").joinpath(f"{n}.sh").read_text() for n in PARTS))
+FUNCTIONS = DEFINITION.findall(
+    "".join(files("mesosctl.resources").joinpath(f"{n}.sh").read_text() for n in PRELUDE_FILES)
+)
 
 
 def carried(body: str) -> set[str]:

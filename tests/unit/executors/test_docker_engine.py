@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.runtime.docker.engine import NEWEST, Engine, EngineError
+from mesosctl.runtime.docker.engine import NEWEST_API_VERSION, Engine, EngineError
 from tests.unit.executors.fake_engine import FakeEngine, with_engine
 
 
 @pytest.mark.parametrize(
-    ("newest", "spoken"), [("1.41", "1.41"), ("1.99", "{}.{}".format(*NEWEST)), (None, "{}.{}".format(*NEWEST))]
+    ("newest", "spoken"),
+    [("1.41", "1.41"), ("1.99", "{}.{}".format(*NEWEST_API_VERSION)), (None, "{}.{}".format(*NEWEST_API_VERSION))],
 )
 def test_the_newest_version_that_both_know_is_spoken(tmp_path: Path, newest: str | None, spoken: str) -> None:
     fake = FakeEngine(newest)

@@ -17,7 +17,7 @@ from mesosctl.runtime.agent.environment import (
     write_tls_file,
 )
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.executor.agent_link import TLS_NOW, AgentEndpoint, parse_agent_endpoint
+from mesosctl.runtime.executor.agent_link import TLS_FILE_VARIABLE, AgentEndpoint, parse_agent_endpoint
 from mesosctl.runtime.protocol.basics import ExecutorID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo
@@ -64,7 +64,7 @@ def test_an_executor_follows_its_agent(tmp_path: Path, is_off: bool) -> None:
     write_tls_file(str(tmp_path), variables)
     agent = AgentAddress("127.0.0.1", 1, "a", "localhost", None, str(tmp_path / "executor-tls.json"))
     given = environment(variables, record(tmp_path, is_command=True), agent)
-    assert Path(given[TLS_NOW]).is_file()
+    assert Path(given[TLS_FILE_VARIABLE]).is_file()
     choice = parse_agent_endpoint(given).tls
 
     async def connects_by(port: int) -> str:

@@ -114,7 +114,7 @@ def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
 def test_doctor_gets_all_its_findings_without_the_prerequisites() -> None:
     whole = {host.name: GOOD for host in HOSTS}
     fewer = {name: mark_not_gathered(GOOD, Extra.PREREQUISITES) for name in whole}
-    of_doctor = doctor.CHECKS.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
+    of_doctor = doctor.CHECK_TITLES.keys() - {"ssh", "sudo"}  # these fail only where there are no facts
     assert set(run_fault_checks(cluster(), fewer, {})) == {
         finding for finding in run_all_checks(cluster(), whole, {}) if finding.id in of_doctor
     }

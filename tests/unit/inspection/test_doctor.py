@@ -12,7 +12,7 @@ from cryptography.x509.oid import NameOID
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection import disks
 from mesosctl.inspection.doctor import describe_effects, diagnose
@@ -109,7 +109,7 @@ def test_servers_configured_for_another_ensemble_or_path():
     its = replace(
         make_typical_facts("debian"),
         zookeeper=ZooKeeperFacts(config="read", settings=settings),
-        mesos=MesosFacts(master=Configured(zk_path="/old")),
+        mesos=MesosFacts(master=ServiceConfiguration(zk_path="/old")),
     )
     found = causes(*(host(name, "follower") for name in NAMES), cluster=masters, facts={"z1": its})
     assert found[:2] == [("ensemble", ("z1",)), ("zk-path", ("z1",))]
@@ -147,13 +147,15 @@ def configured(**programs):
 
 def test_an_agent_or_marathon_that_looks_for_the_masters_elsewhere():
     for role in (Role.AGENT, Role.MARATHON):
-        facts = {"z2": configured(**{role: Configured(masters_path="/other")})}
+        facts = {"z2": configured(**{role: ServiceConfiguration(masters_path="/other")})}
         assert causes(cluster=with_role(role), facts=facts) == [("zk-path", ("z2",))]
 
 
 def test_the_fix_of_a_wrong_path_depends_on_the_other_masters():
     def fix(*paths):
-        facts = {name: configured(master=Configured(zk_path=path)) for name, path in zip(NAMES, paths, strict=True)}
+        facts = {
+            name: configured(master=ServiceConfiguration(zk_path=path)) for name, path in zip(NAMES, paths, strict=True)
+        }
         return diagnose(with_role(Role.MASTER), facts, (), ClusterStatus(hosts=()))[0].fix
 
     assert fix("/mesos", "/old", "/mesos").startswith("`mesosctl bootstrap --accept mesos-registry`")
@@ -166,7 +168,9 @@ def test_an_unregistered_agent_is_not_blamed_on_the_masters():
         HostStatus(host="z1", standings={Role.MASTER: MasterState(standing="leader")}),
         HostStatus(host="z2", standings={Role.AGENT: AgentState(False)}),
     )
-    [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=hosts, healths={"masters": master.judge(cluster, hosts)}))
+    [cause] = diagnose(
+        cluster, {}, (), ClusterStatus(hosts=hosts, healths={"masters": master.judge_masters(cluster, hosts)})
+    )
     assert "mesosctl logs mesos-agent --limit z2" in cause.fix
 
 

@@ -17,7 +17,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentList, VolumeSite
 from mesosctl.tasks.marathon.component import MarathonHealth
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus
 from tests.advice import commands_in, parse
 
@@ -39,7 +39,7 @@ def resident(app, host, **fields):
 
 def status_with(failure="unreachable", leaders=("srv",)):
     members = {"leaders": leaders, "followers": (), "missing": (), "address": "", "tasks": 0}
-    masters = Masters(**members, agents=1, agents_declared=2, drained=(), draining=(), frameworks=1)
+    masters = MastersHealth(**members, agents=1, agents_declared=2, drained=(), draining=(), frameworks=1)
     hosts = tuple(HostStatus(host=name, failure=HostFailure(cause=failure, message="")) for name in ("a2", "a3"))
     return ClusterStatus(hosts=hosts, healths={"masters": masters, "marathon": MarathonHealth(**members, apps=0)})
 

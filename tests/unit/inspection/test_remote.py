@@ -17,7 +17,7 @@ from mesosctl.errors import UsageError
 from mesosctl.inspection.logs import LogLine, LogReader, Since, find_component, parse_since
 from mesosctl.model import Host
 from mesosctl.transport import Completed, TransportError
-from mesosctl.transport.shell import ends_itself
+from mesosctl.transport.shell import ends_with_exit
 from mesosctl.verify.backend import Backend, SuiteHost
 from mesosctl.verify.host_names import resolve_node_names
 
@@ -102,7 +102,7 @@ def test_a_failing_check_leaves_the_login_to_the_next(shell: str, command: str) 
     class Shared(Shell):
         def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
             completed = super().run(program, on_line, timeout=timeout)
-            assert ends_itself(program)
+            assert ends_with_exit(program)
             assert completed == Completed(0, "")
             return completed
 

@@ -17,7 +17,7 @@ from mesosctl.inspection.overload import find_overloaded
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Severity
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus, ServiceState
 
 MASTER = Host(name="m1", address="192.0.2.1", roles=frozenset({Role.ZOOKEEPER, Role.MASTER}), zookeeper_id=1)
@@ -126,7 +126,7 @@ def test_doctor_reports_a_load_and_stays_healthy():
 
 def masters(service_state, leaders, agents):
     counts = {"agents": agents, "agents_declared": 2, "tasks": 0, "frameworks": 0}
-    health = Masters(leaders=leaders, followers=(), missing=(), address="", drained=(), draining=(), **counts)
+    health = MastersHealth(leaders=leaders, followers=(), missing=(), address="", drained=(), draining=(), **counts)
     host = HostStatus(host="m1", services=(ServiceState(name="mesos-master", state=service_state, enabled=True),))
     return ClusterStatus(hosts=(host,), healths={"masters": health})
 

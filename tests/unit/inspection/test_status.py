@@ -28,7 +28,7 @@ from mesosctl.tasks.marathon.component import MarathonState
 from mesosctl.tasks.marathon.component import judge_marathons as judge_marathons
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
-from mesosctl.tasks.mesos.master import judge as judge_masters
+from mesosctl.tasks.mesos.master import judge_masters as judge_masters
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import EnsembleVerdict, ZooKeeperMember, judge_ensemble
 

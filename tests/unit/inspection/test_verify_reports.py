@@ -11,7 +11,7 @@ import mesosctl
 from mesosctl.cli import main
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
-from mesosctl.verify.chapters import DESELECTED, GUIDE, MANAGED_FILES, UNREACHED, list_omissions
+from mesosctl.verify.chapters import DESELECTED_REASON, GUIDE_CHAPTERS, MANAGED_FILES, UNREACHED_REASON, list_omissions
 from mesosctl.verify.junit import write_junit
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, CheckOutcome, Omission, VerifyResult
 
@@ -36,9 +36,11 @@ def list_reasons(cluster, selected, outcomes):
 
 def test_the_chapters_are_those_of_the_manual_and_name_existing_checks():
     first_table = (ROOT / "docs/install-guide.md").read_text().partition("\n## ")[0]
-    assert [chapter.title for chapter in GUIDE] == re.findall(r"^\| ([A-Z][^|]*) \|", first_table, re.MULTILINE)
+    assert [chapter.title for chapter in GUIDE_CHAPTERS] == re.findall(
+        r"^\| ([A-Z][^|]*) \|", first_table, re.MULTILINE
+    )
 
-    for chapter in GUIDE:
+    for chapter in GUIDE_CHAPTERS:
         for pattern in chapter.tests:
             assert any(map(replace(chapter, tests=(pattern,)).includes, CHECKS)), pattern
 
@@ -70,7 +72,11 @@ def test_a_failed_chapter_was_checked_but_not_a_deselected_or_unreachable_one(cl
     reasons = list_reasons(cluster, selected, [make_outcome("test_zookeeper_id", FAILED)])
 
     assert "ZooKeeper" not in reasons
-    assert (reasons["Marathon"], reasons["HA"], reasons[MANAGED_FILES]) == (UNREACHED, DESELECTED, DESELECTED)
+    assert (reasons["Marathon"], reasons["HA"], reasons[MANAGED_FILES]) == (
+        UNREACHED_REASON,
+        DESELECTED_REASON,
+        DESELECTED_REASON,
+    )
 
 
 def test_the_report_is_valid_whatever_its_texts_contain(tmp_path):

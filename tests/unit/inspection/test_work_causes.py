@@ -31,7 +31,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, Instance
 from mesosctl.support.expiry import Expiry
 from mesosctl.tasks.marathon import component as marathon
 from mesosctl.tasks.mesos import interpreter, master
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.monitoring import certificate_expiry
 from mesosctl.tasks.monitoring import service as monitoring
 from mesosctl.tasks.status import HostStatus
@@ -52,7 +52,7 @@ def answer(*lines):
 
 def status_with(*apps, drained=()):
     members = {"leaders": ("m1",), "followers": (), "missing": (), "address": "", "tasks": 0}
-    masters = Masters(**members, agents=1, agents_declared=1, drained=drained, draining=(), frameworks=1)
+    masters = MastersHealth(**members, agents=1, agents_declared=1, drained=drained, draining=(), frameworks=1)
     marathons = marathon.MarathonHealth(**members, apps=len(apps), troubled=apps)
     return ClusterStatus(hosts=(), healths={"masters": masters, "marathon": marathons})
 
@@ -130,7 +130,7 @@ def test_tasks_on_a_disconnected_agent_are_a_cause():
         {"hostname": "drained", "active": False, "deactivated": True, "used_resources": {"cpus": 1}},
     ]
     word = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
-    state = master.read(answer("standing leader", f"slaves {word}"))
+    state = master.parse_status(answer("standing leader", f"slaves {word}"))
     status = ClusterStatus(hosts=(HostStatus(host="m1", standings={Role.MASTER: state}),))
     assert [(cause.id, cause.hosts) for cause in work_causes.find_cut_off_agents(status, ())] == [
         ("cut-off", ("gone",))
@@ -281,7 +281,7 @@ def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
 
 @pytest.mark.parametrize(("days", "faulty"), [(3, set()), (-1, {"a1"})])
 def test_only_an_expired_certificate_keeps_doctor_from_probing(days, faulty):
-    made = NOW + timedelta(days=days) - certificates.VALID
+    made = NOW + timedelta(days=days) - certificates.HOST_CERTIFICATE_LIFETIME
     own = certificates.issue_certificate(certificates.create_ca("c", made), ("a1",), made)
     causes = diagnose(CLUSTER, {}, [], ClusterStatus(hosts=()), certificates={"a1": own.identity.certificate})
     assert [cause.id for cause in causes] == ["certificate"]

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.errors import MesosctlError
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model.record import format_record, parse_record
 from mesosctl.tasks.record import edition
@@ -104,7 +104,7 @@ def test_an_agent_with_data_counts_although_it_is_outside_the_limit(team):
 @pytest.mark.parametrize(
     "found",
     [
-        {"mesos": MesosFacts(master=Configured(started=True))},
+        {"mesos": MesosFacts(master=ServiceConfiguration(started=True))},
         {"mesos": MesosFacts(strangers={"marathon": "12 marathon.service"})},
         {"mesos": MesosFacts(data=frozenset({"/var/lib/mesos/replicated_log"}))},
         {"zookeeper": ZooKeeperFacts(directories={"/z": DataDirectory(path="/z", logs=True)})},

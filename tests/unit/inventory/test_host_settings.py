@@ -11,7 +11,7 @@ import yaml
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.runtime.flags.kinds import DOMAIN
 from mesosctl.runtime.resources import Resources
@@ -35,7 +35,7 @@ def inventory(tmp_path):
 
 
 def facts_with(flags=None, **disk):
-    agent = Configured(runtime="bundled", started=True, flags=flags) if flags else None
+    agent = ServiceConfiguration(runtime="bundled", started=True, flags=flags) if flags else None
     return replace(
         make_typical_facts("debian"), disks={**WORK_DIR, "/mnt/db": DiskFacts(**disk)}, mesos=MesosFacts(agent=agent)
     )

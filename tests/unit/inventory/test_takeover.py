@@ -82,10 +82,10 @@ def surveyed(kind: str, host: str, root: Path) -> survey.Survey:
     return replace(found, processes=processes, zookeeper=configured)
 
 
-def described(kind: str, folder: Path, names: tuple[str, ...] = ()) -> tuple[Draft, list[cluster.Other], str]:
+def described(kind: str, folder: Path, names: tuple[str, ...] = ()) -> tuple[Draft, list[cluster.UnsurveyedHost], str]:
     chosen = names or tuple(KINDS[kind])
     read = [
-        cluster.Read(target, False, surveyed(kind, host, folder / host))
+        cluster.SurveyedHost(target, False, surveyed(kind, host, folder / host))
         for host, target in zip(chosen, parse_given_hosts([KINDS[kind][host] for host in chosen]), strict=True)
     ]
     draft, others = cluster.draft_inventory(read, None)
@@ -134,7 +134,7 @@ def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) ->
     found = replace(surveyed("guide", "h2", tmp_path), agents={"127.0.1.1": "h2.corp.example"})
     [target] = parse_given_hosts([KINDS["guide"]["h2"]])
 
-    draft, others = cluster.draft_inventory([cluster.Read(target, False, found)], None)
+    draft, others = cluster.draft_inventory([cluster.SurveyedHost(target, False, found)], None)
 
     assert [other.address for other in others] == ["172.30.1.11", "172.30.1.13"]
     assert draft.hosts["h2.corp.example"]["address"] == target.address
@@ -144,13 +144,13 @@ def test_an_agent_that_advertises_loopback_is_the_masters_own(tmp_path: Path) ->
 def test_the_given_key_is_written(tmp_path: Path) -> None:
     (key := tmp_path / "key").touch()
     host, address = next(iter(KINDS["guide"].items()))
-    read = cluster.Read(parse_given_hosts([address])[0], False, surveyed("guide", host, tmp_path / host))
+    read = cluster.SurveyedHost(parse_given_hosts([address])[0], False, surveyed("guide", host, tmp_path / host))
     text = inventory.format_draft(*cluster.draft_inventory([read], None, key), tmp_path / "inventory.yaml")
     assert yaml.safe_load(text)["ssh"]["key"] == str(key)
 
 
 def test_hosts_without_a_cluster_are_no_cluster(tmp_path: Path) -> None:
-    read = cluster.Read(parse_given_hosts(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
+    read = cluster.SurveyedHost(parse_given_hosts(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
     with pytest.raises(MesosctlError, match="no ZooKeeper, Mesos or Marathon"):
         cluster.draft_inventory([read], None)
 

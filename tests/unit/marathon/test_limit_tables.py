@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.runtime.http import server
 from mesosctl.runtime.marathon.api import conventions
-from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS
+from mesosctl.runtime.marathon.core.job_runner import MAX_ACTIVE_RUNS
 from mesosctl.shared import patterns
 from mesosctl.shared.limits import InputLimit, LimitUnit, ServerLimits, parse_limits
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, put, with_instances
@@ -275,8 +275,8 @@ def test_the_manual_lists_the_limits() -> None:
         body=conventions.MAX_BODY_BYTES // 2**20,
         call=server.MAX_BODY_BYTES // 2**20,
         secret=MAX_SECRET_BYTES // 1024,
-        runs=MOST_ACTIVE_RUNS,
-        parts=patterns.MOST_ADDED_PARTS,
+        runs=MAX_ACTIVE_RUNS,
+        parts=patterns.MAX_ADDED_PARTS,
         budget=1000 * patterns.BUDGET_SECONDS,
     )
     assert_same(text, Path(__file__).parents[3] / "docs/reference/limits.md")

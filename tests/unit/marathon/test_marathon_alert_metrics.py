@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.marathon.api.alert_metrics import (
-    SHOWN_SECONDS,
+    MIN_REPORTED_SECONDS,
     STALLED_SECONDS,
     find_app_conditions,
     find_certificate_order_conditions,
@@ -85,7 +85,7 @@ def test_deployment_without_a_ready_instance_is_stuck_in_the_end() -> None:
         ((), False),
         ((finished(5000, 3),), True),
         ((finished(1, 0), finished(2, 3)), True),
-        ((finished(1, 0), finished(SHOWN_SECONDS, 3)), False),
+        ((finished(1, 0), finished(MIN_REPORTED_SECONDS, 3)), False),
     ],
 )
 def test_job_is_failing_until_a_run_succeeds_and_for_at_least_a_minute(nightly, runs, is_failing) -> None:
@@ -134,7 +134,7 @@ def test_one_off_job_is_not_reported(nightly: JobSpec) -> None:
     assert not list(find_job_conditions(one_off, JobState(finished=(finished(1, 3),)), NOW))
 
 
-@pytest.mark.parametrize(("launched", "is_missing"), [(5000, True), (1, True), (SHOWN_SECONDS, False)])
+@pytest.mark.parametrize(("launched", "is_missing"), [(5000, True), (1, True), (MIN_REPORTED_SECONDS, False)])
 def test_missed_run_is_reported_until_a_minute_after_the_next_launch(nightly, launched, is_missing) -> None:
     state = JobState(missed=(MissedRuns(NOW - 1000, 1, "full"),), finished=(finished(launched, 0),))
     assert list(find_job_conditions(nightly, state, NOW)) == [("job.missing", "full", 1)] * is_missing

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
+from mesosctl.runtime.marathon.core.diagnosis import OFFER_WAIT_SECONDS
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, ProbeResult
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address, Label, Labels
@@ -420,7 +420,7 @@ def test_offers_declined_for_a_former_definition_do_not_count() -> None:
 def test_an_app_without_offers_or_master_waits() -> None:
     world = World()
     world.put(APP)
-    world.clock.advance(OFFER_SECONDS)
+    world.clock.advance(OFFER_WAIT_SECONDS)
     assert told(world)[:2] == ("waiting", "no-offers")
     world.marathon.on_disconnected()
     assert told(world)[:2] == ("waiting", "no-master")
@@ -443,7 +443,7 @@ def test_a_pinned_app_names_its_unreachable_host_instead_of_the_constraint() -> 
     world.put(APP | {"constraints": [["hostname", "LIKE", "a2"]]})
     world.status(launch(world, host="a2"), TaskState.TASK_UNREACHABLE)
     world.clock.advance(1)
-    world.clock.advance(OFFER_SECONDS)
+    world.clock.advance(OFFER_WAIT_SECONDS)
     lost = "it ran on a2, which is unreachable; its task may still be running there, and is still used"
     assert told(world)[2].startswith(f"{lost}; it cannot be replaced yet: no agent offers resources")
 

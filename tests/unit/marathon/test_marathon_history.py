@@ -136,7 +136,7 @@ def test_incidents_do_not_push_out_changes_and_both_are_bounded() -> None:
 
 def test_a_new_leader_has_the_history_and_continues_the_crash_count() -> None:
     world = crash_loop(3)
-    world.clock.advance(history.WRITE_SECONDS)
+    world.clock.advance(history.WRITE_INTERVAL_SECONDS)
     successor = next_leader(world)
     assert successor.marathon.history.get_history("/a").changes == world.marathon.history.get_history("/a").changes
     assert told(successor) == ("failing", "crash", "crashed 3 times in 55 s, exit status 3")

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from mesosctl.runtime.marathon.api.verdict import MOST_REQUESTS
+from mesosctl.runtime.marathon.api.verdict import MAX_REQUESTS
 from mesosctl.shared.marathon_model import Setup, app_json, collect_run_specs, parse_app, same_config
 from mesosctl.shared.marathon_model.answers.verdict import (
     PATH,
@@ -295,7 +295,7 @@ def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run
 
 def test_a_dry_run_is_limited_in_size(run: Run) -> None:
     async def test(api: Api) -> None:
-        assert (await ask(api, "deploy", "POST", PATH, {"pods": [{}] * (MOST_REQUESTS + 1)})).status == 422
+        assert (await ask(api, "deploy", "POST", PATH, {"pods": [{}] * (MAX_REQUESTS + 1)})).status == 422
         assert (await ask(api, "deploy", "POST", PATH, {"aps": []})).status == 400
 
     run(test)

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.http import answers
-from mesosctl.runtime.master.server import STREAM_ID
+from mesosctl.runtime.master.server import STREAM_ID_HEADER
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
@@ -36,8 +36,8 @@ def test_recorded_errors(exchange: Exchange) -> None:
     async def scenario(running: Running) -> None:
         async with running.subscribed() as (stream_id, _):
             headers = dict(exchange.request["headers"])
-            if headers.get(STREAM_ID) == RECORDED_STREAM:
-                headers[STREAM_ID] = stream_id
+            if headers.get(STREAM_ID_HEADER) == RECORDED_STREAM:
+                headers[STREAM_ID_HEADER] = stream_id
             method, path = exchange.request["method"], exchange.request["path"]
             if exchange.events:
                 await compare_stream(running, headers, exchange)
@@ -115,7 +115,7 @@ def test_protobuf_both_ways() -> None:
             call = Call(
                 type=Call.Type.DECLINE, framework_id=offer.framework_id, decline=Call.Decline(offer_ids=(offer.id,))
             )
-            headers = {"Content-Type": "application/x-protobuf", STREAM_ID: stream_id}
+            headers = {"Content-Type": "application/x-protobuf", STREAM_ID_HEADER: stream_id}
             answer, body = await running.request("POST", "/api/v1/scheduler", headers, encode(call, MediaType.PROTOBUF))
             assert (answer.status, body) == (202, b"")
             assert not running.server.master.state.offers
@@ -133,7 +133,7 @@ def test_null_is_unset_and_bodies_may_be_chunked() -> None:
                 yield text[:10]
                 yield text[10:]
 
-            headers = {"Content-Type": "application/json", STREAM_ID: stream_id}
+            headers = {"Content-Type": "application/json", STREAM_ID_HEADER: stream_id}
             async with running.session.post(
                 running.url + "/api/v1/scheduler", headers=headers, data=pieces()
             ) as answer:
@@ -145,7 +145,7 @@ def test_null_is_unset_and_bodies_may_be_chunked() -> None:
 def test_a_call_of_type_unknown_is_refused() -> None:
     async def scenario(running: Running) -> None:
         async with running.subscribed() as (stream_id, _):
-            headers = {"Content-Type": "application/json", STREAM_ID: stream_id}
+            headers = {"Content-Type": "application/json", STREAM_ID_HEADER: stream_id}
             body = json.dumps({"type": "UNKNOWN", "framework_id": {"value": FRAMEWORK}}).encode()
             answer, _ = await running.request("POST", "/api/v1/scheduler", headers, body)
             assert answer.status == 400
@@ -268,7 +268,7 @@ def test_long_answers_are_compressed_outside_the_event_loop(monkeypatch: pytest.
         gzipped = {"Accept-Encoding": "gzip"}
         _, plain = await running.request("GET", "/flags")
         for limit, beside in ((2**20, False), (100, True)):
-            monkeypatch.setattr(answers, "_LONG_BYTES", limit)
+            monkeypatch.setattr(answers, "_LARGE_BODY_BYTES", limit)
             answer, body = await running.request("GET", "/flags", gzipped)
             assert answer.headers["Content-Encoding"] == "gzip"
             assert body == plain  # the client has decompressed it

@@ -80,7 +80,7 @@ def take_recorded_ids(running: Running, session: list[Recorded]) -> messages.Fra
     assert isinstance(greeting, messages.FrameworkRegisteredMessage)
     state = running.server.master.state
     state.options = replace(state.options, info=greeting.master_info)
-    state._next["framework"] = int(greeting.framework_id.value.rpartition("-")[2])
+    state._next_numbers["framework"] = int(greeting.framework_id.value.rpartition("-")[2])
     return greeting
 
 
@@ -93,8 +93,8 @@ async def replay(running: Running, session: list[Recorded], end: TaskState) -> N
     offer = offers.offers[0]
     assert offer.url
     assert offer.url.address.port
-    state._next["offer"] = int(offer.id.value.rpartition("-O")[2])
-    state._next["agent"] = int(offer.agent_id.value.rpartition("-S")[2])
+    state._next_numbers["offer"] = int(offer.id.value.rpartition("-O")[2])
+    state._next_numbers["agent"] = int(offer.agent_id.value.rpartition("-S")[2])
     info = AgentInfo(hostname=offer.hostname, port=offer.url.address.port, resources=offer.resources)
     running.server.master.register_agent(AGENT_STREAM, "127.0.0.1", agent_protocol.Register(info, "1.11.0"))
     async with native_driver(port(running)) as driver:

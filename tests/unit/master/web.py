@@ -22,7 +22,7 @@ from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.master import endpoints
 from mesosctl.runtime.master.drivers.receiver import Drivers
 from mesosctl.runtime.master.options import MasterOptions
-from mesosctl.runtime.master.server import STREAM_ID, Server
+from mesosctl.runtime.master.server import STREAM_ID_HEADER, Server
 from mesosctl.runtime.protocol.basics import Address
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder
@@ -72,7 +72,7 @@ class Running:
                     waiting.extend(records.feed(await answer.content.readany()))
                 return waiting.pop(0)
 
-            yield answer.headers[STREAM_ID], read
+            yield answer.headers[STREAM_ID_HEADER], read
 
 
 def run(

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import msgspec
 
-from mesosctl.clients.answers import ShownSpec
+from mesosctl.clients.answers import AppOrPod
 from mesosctl.clients.master import Agent
 from mesosctl.clients.state import build_states
 from mesosctl.model import Host, Role
@@ -38,7 +38,7 @@ def app(id, places, *, volume_sizes=(), constraints=(), actions=(), **fields):
         "tasks": [{"id": f"{id}.{name}", "slaveId": name, "host": name, "state": "TASK_RUNNING"} for name in places],
         **fields,
     }
-    return replace(build_states([ShownSpec(msgspec.convert(definition, AppAnswer), definition)])[id], actions=actions)
+    return replace(build_states([AppOrPod(msgspec.convert(definition, AppAnswer), definition)])[id], actions=actions)
 
 
 def occupancy(*apps, free=None, **more):

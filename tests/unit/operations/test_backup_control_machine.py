@@ -149,7 +149,7 @@ def test_the_inventory_of_another_cluster_is_not_touched(anna: Machine, bea: Mac
 
 
 def test_both_machines_name_a_tarball_that_is_left_out(anna: Machine, bea: Machine) -> None:
-    (anna.inventory.parent / "zk.tar.gz").write_bytes(bytes(control_machine.MAX_FILE + 1))
+    (anna.inventory.parent / "zk.tar.gz").write_bytes(bytes(control_machine.MAX_FILE_BYTES + 1))
     with anna.inventory.open("a") as file:
         file.write(f"zookeeper: {{tarball: {{location: zk.tar.gz, sha256: {'a' * 64}}}}}\n")
     contents = anna.export()

@@ -106,8 +106,8 @@ def test_a_backup_without_volumes_has_the_format_that_earlier_releases_read(writ
     assert written.read_bytes().startswith(b'mesosctl-backup {"format":1,')
 
 
-STREAMS = ([b"ROWS" * 10, b"", b"more" * 10], [], [os.urandom(sealed.FRAME + 5)])
-FIRST_FRAME = sealed.FRAME_SIZE.size + 40 + sealed.TAG
+STREAMS = ([b"ROWS" * 10, b"", b"more" * 10], [], [os.urandom(sealed.MAX_FRAME_BYTES + 5)])
+FIRST_FRAME = sealed.FRAME_SIZE.size + 40 + sealed.TAG_BYTES
 
 
 @pytest.fixture
@@ -138,7 +138,7 @@ def test_damaged_volumes_are_refused_before_any_is_used(with_volumes: Path, dama
     first, second, rest = frames[:FIRST_FRAME], frames[FIRST_FRAME : 2 * FIRST_FRAME], frames[2 * FIRST_FRAME :]
     damaged = {
         "cut": frames[:5000],
-        "no end": frames[: -sealed.FRAME_SIZE.size - sealed.TAG],
+        "no end": frames[: -sealed.FRAME_SIZE.size - sealed.TAG_BYTES],
         "extended": frames + b"\n",
         "flipped": frames[:5000] + bytes([frames[5000] ^ 1]) + frames[5001:],
         "frame dropped": first + rest,

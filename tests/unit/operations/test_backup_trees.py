@@ -125,7 +125,7 @@ def test_apps_of_apache_marathon_are_found() -> None:
 
 
 def test_nothing_starts_with_half_of_a_restore() -> None:
-    mark = trees.UNFINISHED + b'["kafka"]'
+    mark = trees.UNFINISHED_MARK + b'["kafka"]'
     with pytest.raises(UnknownFormatError, match="run `mesosctl restore` again, it was interrupted"):
         read_counter(mark, "The node")
     half = Data(mesos={trees.REGISTRY: Znode(b"8")}, marathon={trees.REGISTRY: Znode(mark)})

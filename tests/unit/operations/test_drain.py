@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.clients import master as masters
 from mesosctl.clients import workloads
-from mesosctl.clients.answers import DeploymentAnswer, ShownSpec
+from mesosctl.clients.answers import AppOrPod, DeploymentAnswer
 from mesosctl.clients.errors import Locked
 from mesosctl.clients.master import Master
 from mesosctl.clients.placement import is_crowded_out
@@ -47,8 +47,8 @@ def app(places, *constraints, **fields):
 def marathon(*apps, pods=(), deployments=()):
     return SimpleNamespace(
         url="http://marathon",
-        apps=lambda embed: [ShownSpec(msgspec.convert(app, AppAnswer), app) for app in apps],
-        pods=lambda: [ShownSpec(msgspec.convert(pod, PodAnswer), pod) for pod in pods],
+        apps=lambda embed: [AppOrPod(msgspec.convert(app, AppAnswer), app) for app in apps],
+        pods=lambda: [AppOrPod(msgspec.convert(pod, PodAnswer), pod) for pod in pods],
         deployments=lambda: [msgspec.convert({"id": "d", **running}, DeploymentAnswer) for running in deployments],
     )
 

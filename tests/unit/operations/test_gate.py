@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.extras import Extra, mark_not_gathered
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.network import IpRoute, LocalNameServer, NetworkFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.problems import Problem
@@ -101,7 +101,7 @@ def test_a_refusal_says_why_accepting_did_not_help(id, reason, mesosctl, workloa
 
 
 def test_a_run_on_some_members_is_judged_with_the_data_of_the_others(mesosctl, workload):
-    master = Configured(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
+    master = ServiceConfiguration(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
     give(workload, "m1", mesos=MesosFacts(master=master, data=frozenset({"/var/lib/mesos/replicated_log"})))
     assert "one master would become 3" in mesosctl("bootstrap -y --limit m2", 4).err
     assert sorted(workload.hosts.gathered) == ["m1", "m2", "m3"]

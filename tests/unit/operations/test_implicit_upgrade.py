@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from mesosctl.engine.run import ApplyingRun
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inspection import status
 from mesosctl.operations.upgrade import steps
 from mesosctl.resources.types import Archive
@@ -94,7 +94,7 @@ def test_without_another_version_nothing_is_kept(mesosctl, hosts):
 
 
 def another_port(hosts):
-    has(hosts["m1"], mesos=MesosFacts(master=Configured(flags={"port": "5055"})))
+    has(hosts["m1"], mesos=MesosFacts(master=ServiceConfiguration(flags={"port": "5055"})))
 
 
 @pytest.mark.parametrize(

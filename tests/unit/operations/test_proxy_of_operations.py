@@ -75,7 +75,7 @@ def test_no_operation_writes_a_login_that_the_proxy_refuses(mesosctl, hosts, inv
 
 @pytest.mark.parametrize("line", DEPARTURES)
 def test_the_plan_of_a_departure_lists_the_restarts_on_the_other_hosts(mesosctl, monkeypatch, line):
-    read = ResultReader.line
+    read = ResultReader.read_line
 
     def with_restarting_masters(reader, line):
         nonce, index, *status = line.split(" ")
@@ -83,5 +83,5 @@ def test_the_plan_of_a_departure_lists_the_restarts_on_the_other_hosts(mesosctl,
             read(reader, f"{nonce} {index} does restart")
         read(reader, line)
 
-    monkeypatch.setattr(ResultReader, "line", with_restarting_masters)
+    monkeypatch.setattr(ResultReader, "read_line", with_restarting_masters)
     assert "mesos-master will restart on m1-m3" in mesosctl(line).out

@@ -16,7 +16,7 @@ from mesosctl.clients.volumes import AgentReport
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import make_typical_facts
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.zookeeper import DataDirectory
 from mesosctl.inspection import disasters
 from mesosctl.inspection.doctor import diagnose
@@ -51,7 +51,7 @@ STATE = Data(
         }
     ),
 )
-MARATHON = MesosFacts(marathon=Configured(runtime="bundled", zk_path="/marathon"))
+MARATHON = MesosFacts(marathon=ServiceConfiguration(runtime="bundled", zk_path="/marathon"))
 ONLY_MYID = {DATA: DataDirectory(path=DATA, myid="1")}
 NOTHING = {DATA: DataDirectory(path=DATA)}
 
@@ -81,7 +81,7 @@ def agent(owners=None, volumes=(VOLUME,), retention=""):
     owners = {TASK: "F1"} if owners is None else owners
     flags = {**agent_flags(cluster(), cluster().host("a1")), "volume_retention": retention}
     mesos = MesosFacts(
-        agent=Configured(runtime="bundled", started=True, flags=flags),
+        agent=ServiceConfiguration(runtime="bundled", started=True, flags=flags),
         owners=owners,
         frameworks=dict.fromkeys(owners.values(), "marathon"),
         volume_paths=tuple(f"/w/volumes/roles/marathon/{id}" for id in volumes),
@@ -203,7 +203,7 @@ def test_new_servers_have_lost_nothing_while_one_has_data_or_no_agent_has_run(ho
     reinstall_the_servers(hosts)
     assert disasters.detect_reinstalled_servers(cluster(), facts_of(hosts))
     assert not disasters.detect_reinstalled_servers(cluster(), facts_of(hosts) | {"m3": server(3, "silent")})
-    unused = replace(hosts["a1"].facts, mesos=MesosFacts(agent=Configured(runtime="bundled")))
+    unused = replace(hosts["a1"].facts, mesos=MesosFacts(agent=ServiceConfiguration(runtime="bundled")))
     assert not disasters.detect_reinstalled_servers(cluster(), facts_of(hosts) | {"a1": unused})
 
 
@@ -271,7 +271,7 @@ def test_restore_starts_an_emptied_zookeeper_and_keeps_the_tasks(mesosctl, hosts
 def test_restore_releases_a_volume_only_with_consent(resumes, retention, fate, mesosctl, hosts, backup):
     hosts["a1"].facts = agent({TASK: "F1", NEW_TASK: "F1"}, (VOLUME, NEW_VOLUME), retention)
     if resumes:
-        backup.return_value = Data({}, {trees.REGISTRY: Znode(trees.UNFINISHED + b"[]")})
+        backup.return_value = Data({}, {trees.REGISTRY: Znode(trees.UNFINISHED_MARK + b"[]")})
     refusal = mesosctl(f"{RESTORE} -y", 4).err
     assert f"the volume of /db on a1 will {fate}" in refusal
     assert (NEW_VOLUME in refusal, VOLUME in refusal, "mesosctl backup" in refusal) == (True, False, False)

@@ -12,7 +12,7 @@ from mesosctl.cli import root
 from mesosctl.engine.limit import parse
 from mesosctl.engine.lock import LocalLock
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
@@ -171,7 +171,9 @@ def test_an_agent_that_joins_alone_is_unknown_to_the_others(
     if masters_run:
         hosts["m1"].facts = dataclasses.replace(hosts["m1"].facts, enabled=frozenset({"mesos-master"}))
     if configured_as:
-        mesos = dataclasses.replace(hosts["a1"].facts.mesos, agent=Configured(flags={"hostname": configured_as}))
+        mesos = dataclasses.replace(
+            hosts["a1"].facts.mesos, agent=ServiceConfiguration(flags={"hostname": configured_as})
+        )
         hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=mesos)
     assert ("mesosctl bootstrap --limit prepare" in mesosctl(line).err) is is_warned
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts import make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations.hosts.while_stopped import describe_deadlines, describe_outages
 from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
@@ -59,7 +59,7 @@ def test_an_agent_that_stops_alone_has_its_instances_replaced(cluster):
     ],
 )
 def test_the_deadline_of_a_task_is_the_one_that_it_started_with(cluster, flag, recorded, deadline):
-    agent = Configured(flags={"recovery_timeout": flag} if flag else {})
+    agent = ServiceConfiguration(flags={"recovery_timeout": flag} if flag else {})
     said = describe_deadlines(
         cluster, cluster.hosts, {"a1": facts(agent=agent, tasks=("t",), recovery_timeouts=recorded)}
     )
@@ -79,7 +79,7 @@ def test_the_deadline_of_a_task_is_the_one_that_it_started_with(cluster, flag, r
 )
 def test_marathon_has_a_deadline_only_while_a_master_leads(cluster, flags, stopping, deadline):
     said = describe_deadlines(
-        cluster, list(map(cluster.host, stopping)), {"m2": facts(marathon=Configured(flags=flags))}
+        cluster, list(map(cluster.host, stopping)), {"m2": facts(marathon=ServiceConfiguration(flags=flags))}
     )
     assert [line.partition(" without")[0] for line in said] == ([deadline] if deadline else [])
 

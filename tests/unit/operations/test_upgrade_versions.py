@@ -20,7 +20,7 @@ from mesosctl.operations.upgrade.package_versions import (
     HostPackages,
     PackageVersion,
     list_changes_in_stage,
-    read,
+    parse_answer,
     split_package_version,
 )
 from mesosctl.operations.upgrade.steps import Former, upgrade_steps
@@ -129,7 +129,7 @@ def test_the_answer_of_a_host() -> None:
     for line in ("version mesos 1.10-1 - 1.11-1 1.10-1", "besides libevent", "unread Failed to fetch x", "end"):
         answer.add_line(f"x {line}")
     expected = package("mesos", "1.10-1", "", "1.11-1", "1.10-1")
-    assert read(answer) == HostPackages(versions=(expected,), besides=("libevent",), unread="Failed to fetch x")
+    assert parse_answer(answer) == HostPackages(versions=(expected,), besides=("libevent",), unread="Failed to fetch x")
 
 
 def test_packages_change_when_the_first_service_that_runs_from_them_restarts() -> None:

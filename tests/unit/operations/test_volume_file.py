@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.operations.storage import volume_file
-from mesosctl.operations.storage.volume_file import BLOCK, TarSource, TarTarget
+from mesosctl.operations.storage.volume_file import BLOCK_SIZE, TarSource, TarTarget
 from tests.unit.operations.sample_volumes import ROWS, plain_tar
 
 
@@ -35,7 +35,7 @@ def test_a_whole_file_is_passed_on_unchanged(has_checksum: bool) -> None:
     assert source.summary == volume_file.FileSummary(len(data), hashlib.sha256(data).hexdigest(), has_checksum)
 
 
-@pytest.mark.parametrize("position", [0, 257, 530, 1024, 2**20, -BLOCK - 1, -BLOCK, -480, -1])
+@pytest.mark.parametrize("position", [0, 257, 530, 1024, 2**20, -BLOCK_SIZE - 1, -BLOCK_SIZE, -480, -1])
 def test_a_changed_byte_is_noticed_anywhere(position: int) -> None:
     data = bytearray(exported())
     data[position] ^= 1
@@ -43,7 +43,7 @@ def test_a_changed_byte_is_noticed_anywhere(position: int) -> None:
         list(TarSource("file", io.BytesIO(data)).chunks())
 
 
-@pytest.mark.parametrize("kept", [0, 100, BLOCK, 2 * BLOCK, 3 * BLOCK, 2**20, -BLOCK, -1])
+@pytest.mark.parametrize("kept", [0, 100, BLOCK_SIZE, 2 * BLOCK_SIZE, 3 * BLOCK_SIZE, 2**20, -BLOCK_SIZE, -1])
 def test_a_truncated_export_is_not_taken_for_a_file_without_a_checksum(kept: int) -> None:
     with pytest.raises(RefusedError, match=r"truncated|not a tar file"):
         list(TarSource("file", io.BytesIO(exported()[:kept])).chunks())
@@ -57,12 +57,12 @@ def test_a_truncated_tar_file_from_elsewhere_is_refused() -> None:
 def test_an_export_replaces_only_a_tar_file_and_only_once_it_is_complete(tmp_path: Path) -> None:
     path = tmp_path / "db.tar"
     target = TarTarget(str(path))
-    assert not target.replaces()
+    assert not target.check_overwrites()
     path.write_text("name: prod\n")
     with pytest.raises(RefusedError, match="is not a tar file"):
-        target.replaces()
+        target.check_overwrites()
     path.write_bytes(plain_tar())
-    assert target.replaces()
+    assert target.check_overwrites()
     with pytest.raises(MesosctlError, match="No space left"), target.open_for_writing():
         raise OSError(28, "No space left on device")
     assert (list(tmp_path.iterdir()), path.read_bytes()) == ([path], plain_tar())

@@ -23,7 +23,6 @@ PAGE = (ROOT / "docs" / "reference" / "timeouts.md").read_text()
 PACE = re.compile(r"POLL|RETRY|PAUSE|INTERVAL|BACKOFF|SWEEP|WATCH|CHECK|TICK|ASK|BATCH|HEARTBEAT|RECONNECT|REREAD")
 """Constants that say how often work is repeated. Nothing ends with them."""
 OTHER_PACES = {
-    "agent/collector": {"FULL"},
     "agent/containerizer/docker": {"CLEAN_UP"},
     "agent/containerizer/mesos": {"CLEAN_UP"},
     "agent/journal": {"WRITE_DELAY"},
@@ -32,13 +31,10 @@ OTHER_PACES = {
     "docker/container": {"MEMORY"},
     "http/common_endpoints": {"LONGEST"},
     "http/pieces": {"PIECE"},
-    "http/port": {"FULL"},
-    "marathon/core/history": {"WRITE"},
+    "ingress/acme/renewal": {"MAX_WAIT"},
     "marathon/core/reconciler": {"LONGEST_REST"},
-    "marathon/leader": {"DOUBT"},
     "master/offers": {"GATHERING", "SECONDS_PER_AGENT"},
-    "master/whitelist": {"SECONDS"},
-    "names/controller": {"FILE"},
+    "master/validation/frameworks": {"MAX_DURATION"},
 }
 
 

@@ -11,7 +11,7 @@ import aiohttp
 import pytest
 
 from mesosctl.runtime.http import server
-from mesosctl.runtime.master.server import STREAM_ID
+from mesosctl.runtime.master.server import STREAM_ID_HEADER
 from mesosctl.runtime.protocol import executor, scheduler
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.executor import Event as ExecutorEvent
@@ -82,7 +82,7 @@ def test_scheduler_calls(kind: str, media: MediaType, monkeypatch: pytest.Monkey
     async def scenario(running: Running) -> None:
         await running.register()
         async with running.subscribed() as (stream_id, _):
-            good = {"Content-Type": media.value, STREAM_ID: stream_id}
+            good = {"Content-Type": media.value, STREAM_ID_HEADER: stream_id}
             whole = body(scheduler_call(kind), media)
 
             async def check(expected: int, sent: Any, headers: dict[str, str], text: str | None = None) -> None:
@@ -99,10 +99,13 @@ def test_scheduler_calls(kind: str, media: MediaType, monkeypatch: pytest.Monkey
             for wrong in ("text/plain", f"{media.value}; charset=utf-8", "application/recordio"):
                 await check(415, whole, {**good, "Content-Type": wrong})
             await check(
-                400, whole, without(STREAM_ID), "All non-subscribe calls should include the 'Mesos-Stream-Id' header"
+                400,
+                whole,
+                without(STREAM_ID_HEADER),
+                "All non-subscribe calls should include the 'Mesos-Stream-Id' header",
             )
             for wrong in ("wrong", "", "ü"):
-                await check(400, whole, {**good, STREAM_ID: wrong})
+                await check(400, whole, {**good, STREAM_ID_HEADER: wrong})
             unknown = body(scheduler_call(kind, "unknown"), media) if kind != "UPDATE_FRAMEWORK" else b""
             await check(400, unknown, good, "Framework cannot be found" if unknown else None)
             await check(400, body({"type": kind}, media), good)
@@ -139,7 +142,7 @@ def test_calls_of_a_framework_that_is_away(kind: str, media: MediaType) -> None:
         async with running.subscribed() as (stream_id, _):
             pass
         await eventually_async(lambda: not running.server.master.state.frameworks[FRAMEWORK].connected)
-        headers = {"Content-Type": media.value, STREAM_ID: stream_id}
+        headers = {"Content-Type": media.value, STREAM_ID_HEADER: stream_id}
         answer, said = await running.request("POST", SCHEDULER_PATH, headers, body(scheduler_call(kind), media))
         assert (answer.status, said) == (403, b"Framework is not subscribed")
 
@@ -235,7 +238,7 @@ def test_malformed_uuids(uuid: str) -> None:
         async with running.subscribed() as (stream_id, _):
             call = scheduler_call("ACKNOWLEDGE")
             call["acknowledge"] = {**call["acknowledge"], "uuid": uuid}
-            headers = {"Content-Type": JSON.value, STREAM_ID: stream_id}
+            headers = {"Content-Type": JSON.value, STREAM_ID_HEADER: stream_id}
             answer, said = await running.request("POST", SCHEDULER_PATH, headers, json.dumps(call).encode())
             assert (answer.status, said) == (400, b"Failed to validate scheduler::Call: Not a valid UUID")
 
@@ -266,11 +269,11 @@ def test_no_damaged_call_is_an_error_of_ours(kind: str) -> None:
     async def scenario(running: Running) -> None:
         await running.register()
         async with running.subscribed() as (stream_id, _):
-            headers = {"Content-Type": JSON.value, STREAM_ID: stream_id}
+            headers = {"Content-Type": JSON.value, STREAM_ID_HEADER: stream_id}
             state = running.server.master.state
             if kind == "SUBSCRIBE":
                 call = {"type": kind, "subscribe": {"framework_info": dict(INFO), "suppressed_roles": ["*"]}}
-                del headers[STREAM_ID]
+                del headers[STREAM_ID_HEADER]
             else:
                 call = scheduler_call("ACCEPT" if kind == "LAUNCH" else kind)
 
@@ -325,7 +328,7 @@ def test_no_cut_protobuf_is_an_error_of_ours(kind: str) -> None:
 
     async def scenario(running: Running) -> None:
         whole = body(scheduler_call(kind), PROTOBUF)
-        headers = {"Content-Type": PROTOBUF.value, STREAM_ID: "none"}
+        headers = {"Content-Type": PROTOBUF.value, STREAM_ID_HEADER: "none"}
         cut = [whole[:end] for end in range(len(whole))]
         for place in range(len(whole)):
             cut.append(whole[:place] + bytes([whole[place] ^ 0x15]) + whole[place + 1 :])

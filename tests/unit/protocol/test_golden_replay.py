@@ -23,7 +23,7 @@ from mesosctl.runtime.agent import endpoints as agent_endpoints
 from mesosctl.runtime.agent import host
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.nested import NestedContainers
-from mesosctl.runtime.agent.program import PREFIX
+from mesosctl.runtime.agent.program import ROUTE_PREFIX
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -224,7 +224,7 @@ def play_agent(asked: list[Recorded], directory: Path, *, ended: bool = False) -
     async def run() -> dict[str, Answer]:
         volumes = VolumeKeeper("/w", 0.0, bench.clock.now)
         routes = agent_endpoints.make_routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
-        return await ask(routes, PREFIX, asked, replaced)
+        return await ask(routes, ROUTE_PREFIX, asked, replaced)
 
     return asyncio.run(run())
 

@@ -26,7 +26,7 @@ def directory():
 
 
 def files_of(host):
-    resources = {name: host.resources.get(f"file {directory()}/{name}") for name in recover_vault.FILES}
+    resources = {name: host.resources.get(f"file {directory()}/{name}") for name in recover_vault.SECRET_FILES}
     return {name: getattr(file, "content", "") for name, file in resources.items()} | {recover_vault.KEYSTORE: ""}
 
 

@@ -18,7 +18,7 @@ from mesosctl import tasks
 from mesosctl.ansible import agent_logins as ansible_logins
 from mesosctl.clients import endpoints
 from mesosctl.facts import Facts, make_typical_facts
-from mesosctl.facts.mesos import Configured, LoginFacts, MesosFacts
+from mesosctl.facts.mesos import LoginFacts, MesosFacts, ServiceConfiguration
 from mesosctl.inspection.check import security
 from mesosctl.inventory.initial import generate_inventory, parse_given_hosts
 from mesosctl.inventory.load import load_inventory, read
@@ -30,7 +30,7 @@ from mesosctl.operations.access import agent_logins, secure
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls
-from mesosctl.runtime.authorization import OBJECTS
+from mesosctl.runtime.authorization import OBJECT_KEYS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merge_vaults
 from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
@@ -246,7 +246,7 @@ def test_the_passwords_of_agents_survive_a_release_that_drops_unknown_fields(dec
 
 
 def state(*, has_logins: bool = False, **login: bool) -> Facts:
-    master = Configured(flags={"logins": "master-logins.json"} if has_logins else {})
+    master = ServiceConfiguration(flags={"logins": "master-logins.json"} if has_logins else {})
     return replace(make_typical_facts("debian"), mesos=MesosFacts(master=master, logins=LoginFacts(**login)))
 
 
@@ -303,7 +303,7 @@ def test_apache_mesos_gets_acls_instead_of_logins(declare):
     cluster = declare(CREDENTIALS + "distribution: preinstalled\nhardening: {admin_credentials: [alice]}\n")
     assert "logins" not in master_flags(cluster, cluster.host("m1"))
     lists = json.loads(files(cluster, "m1")["acls.json"].content)
-    assert all(rule[OBJECTS[action]] == {"type": "NONE"} for action, rules in lists.items() for rule in rules)
+    assert all(rule[OBJECT_KEYS[action]] == {"type": "NONE"} for action, rules in lists.items() for rule in rules)
     denied = {action: {rule["principals"]["values"][0] for rule in rules} for action, rules in lists.items()}
     assert (denied["run_tasks"], denied["register_agents"]) == ({"agent"}, {"marathon", "jenkins"})
     assert denied["update_weights"] == {"agent", "marathon", "jenkins"}
@@ -316,7 +316,9 @@ def test_requiring_tokens_is_refused_only_if_running_executors_have_none(declare
     cluster = declare()
     flags = agent_flags(cluster, cluster.host("a1"))
     assert flags.pop("authenticate_http_executors") == "true"
-    agent = Configured(started=True, flags={name: value for name, value in flags.items() if name not in dropped})
+    agent = ServiceConfiguration(
+        started=True, flags={name: value for name, value in flags.items() if name not in dropped}
+    )
     facts = {"a1": replace(make_typical_facts("debian"), mesos=MesosFacts(agent=agent, tasks=("web.1",)))}
     assert [refusal.id for refusal in agents.find_refusals(cluster, facts)] == refused
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from mesosctl.facts.mesos import Configured, LoginFacts
+from mesosctl.facts.mesos import LoginFacts, ServiceConfiguration
 from mesosctl.operations.access import secure
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins
@@ -27,7 +27,9 @@ def running(run, hosts):
     """Runs a command on a cluster whose masters report that they read logins."""
     for name in MASTERS:
         facts = hosts[name].facts
-        mesos = replace(facts.mesos, master=Configured(flags={"logins": "master-logins.json"}), logins=LoginFacts())
+        mesos = replace(
+            facts.mesos, master=ServiceConfiguration(flags={"logins": "master-logins.json"}), logins=LoginFacts()
+        )
         hosts[name].facts = replace(facts, mesos=mesos)
     return run
 

@@ -8,7 +8,7 @@ import pytest
 from kazoo.security import make_digest_acl_credential
 
 from mesosctl.facts.identity import IdentityFacts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.vault import parse_authorities
@@ -34,7 +34,7 @@ def steps(mesosctl):
 
 def server(secrets):
     login = hashlib.sha256(f"mesos:{secrets.zookeeper}".encode()).hexdigest()
-    configured = Configured(started=True, zookeeper=("10.0.0.1:2181",), zk_path="/mesos", login=login)
+    configured = ServiceConfiguration(started=True, zookeeper=("10.0.0.1:2181",), zk_path="/mesos", login=login)
     trusted = IdentityFacts(authorities=parse_authorities(secrets.trusted))
     return replace(member(1, [1, 2, 3]), mesos=MesosFacts(master=configured), identity=trusted)
 

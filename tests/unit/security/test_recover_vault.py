@@ -149,7 +149,7 @@ def test_recovery_continues_after_an_interruption_in_each_step(step, loses_state
     apply, steps = fake_hosts._apply, itertools.count()
 
     def interrupting(host, resource, mode):
-        if mode.write and host is hosts["m2"] and resource.id == identity.RESOURCE and next(steps) == step:
+        if mode.write and host is hosts["m2"] and resource.id == identity.RESOURCE_NAME and next(steps) == step:
             raise KeyboardInterrupt
         return apply(host, resource, mode)
 

@@ -17,7 +17,7 @@ import pytest
 from mesosctl.clients import endpoints
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts, make_typical_facts
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import edit
@@ -199,7 +199,7 @@ def test_the_messages_lead_a_secured_cluster_to_certificates_of_the_user(invento
     assert (refusal.id, "out of date" in refusal.text, section in refusal.fix) == ("cluster-secured", False, True)
 
     login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
-    before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
+    before = ServiceConfiguration(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
     facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=before))}
     [refusal] = [problem for problem in find_refusals(changed, facts) if problem.id == "zookeeper-login"]
     assert refusal.fix.startswith("set zookeeper.credentials")
@@ -232,7 +232,7 @@ def test_a_machine_without_the_passwords_cannot_replace_them(
 ) -> None:
     assert cluster.vault
     login = hashlib.sha256(f"mesos:{cluster.vault.zookeeper}".encode()).hexdigest()
-    before = Configured(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
+    before = ServiceConfiguration(started=True, zookeeper=("127.0.0.1:2181",), zk_path="/mesos", login=login)
     facts = {"m1": replace(make_typical_facts("debian"), mesos=MesosFacts(master=before))}
     assert "zookeeper-login" not in {each.id for each in find_refusals(cluster, facts)}
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "other"))
@@ -357,10 +357,10 @@ def test_an_inventory_in_one_line_is_left_alone(inventory: Path) -> None:
 def running(cluster: Cluster) -> dict[str, Facts]:
     """The facts of hosts that run the services of a cluster, with tasks."""
     its = master_flags(cluster, cluster.host("m1")), agent_flags(cluster, cluster.host("a1"))
-    master, agent = (Configured(runtime="bundled", started=True, flags=flags) for flags in its)
+    master, agent = (ServiceConfiguration(runtime="bundled", started=True, flags=flags) for flags in its)
     principal = build_marathon_flags(cluster, cluster.host("m1")).get("mesos_authentication_principal")
     flags = {"mesos_authentication_principal": principal} if principal else {}
-    framework = Configured(
+    framework = ServiceConfiguration(
         runtime="bundled",
         started=True,
         flags=flags,

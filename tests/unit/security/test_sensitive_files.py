@@ -17,7 +17,7 @@ from mesosctl.facts import make_typical_facts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Proxy, Zookeeper
 from mesosctl.resources.program import PLAN, Mode, compile_program
-from mesosctl.resources.reader import SECRET, ResultReader
+from mesosctl.resources.reader import SECRET_DIFF_TEXT, ResultReader
 from mesosctl.resources.types import Block, File, FileReverted, Resource
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks import STAGES, resources_of
@@ -31,7 +31,7 @@ def plan(resources: Sequence[Resource], mode: Mode = PLAN) -> tuple[str, ResultR
     said = subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=True).stdout
     reader = ResultReader(resources, "n0", mask=str, revert=mode.revert)
     for line in said.splitlines():
-        reader.line(line)
+        reader.read_line(line)
     assert reader.complete
     return said, reader
 
@@ -51,7 +51,7 @@ def test_old_content_is_sent_only_if_it_is_not_secret(tmp_path: Path, secret: bo
     assert sends_old_content(said) is not secret
     diffs = [result.diff for result in reader.results.values()]
     assert [result.message for result in reader.results.values()] == ["change", "change"]
-    assert (diffs == [SECRET, SECRET]) is secret
+    assert (diffs == [SECRET_DIFF_TEXT, SECRET_DIFF_TEXT]) is secret
     assert any("new-secret" in diff for diff in diffs) is not secret
 
 
@@ -59,7 +59,7 @@ def test_what_follows_a_secret_file_keeps_its_diff(tmp_path: Path) -> None:
     (tmp_path / "plain").write_text(OLD)
     files = [File(path=f"{tmp_path}/{name}", content="new\n", secret=name == "key") for name in ("key", "plain")]
     _, reader = plan(files)
-    assert reader.results[0].diff == SECRET
+    assert reader.results[0].diff == SECRET_DIFF_TEXT
     assert "-old-secret" in reader.results[1].diff
 
 
@@ -101,7 +101,7 @@ def test_a_key_in_a_file_that_is_not_marked_secret_is_hidden(tmp_path: Path) -> 
     path.write_text("-----BEGIN PRIVATE KEY-----\nc2hvcnQ=\n-----END PRIVATE KEY-----\nname\n")
     same = path.read_text().replace("c2hvcnQ=", "b3RoZXI=")
     _, reader = plan([File(path=str(path), content=same), File(path=str(path), content=same + "more\n")])
-    assert reader.results[0].diff == SECRET
+    assert reader.results[0].diff == SECRET_DIFF_TEXT
     assert "c2hvcnQ" not in reader.results[1].diff
     assert "+more" in reader.results[1].diff
 

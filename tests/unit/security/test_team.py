@@ -14,12 +14,12 @@ from mesosctl.errors import ExitCode
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inspection import catch_up
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
-from mesosctl.inspection.ssh_keys import KeyPlace, KeySearch, Section
+from mesosctl.inspection.ssh_keys import KeyOccurrence, KeySearch, Section
 from mesosctl.inventory import load
 from mesosctl.model.vault import OPERATOR, fingerprint
 from mesosctl.operations.access import revocation
 from mesosctl.security import vault
-from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
+from mesosctl.tasks.record.revision import PASSWORDS, RECORD, RESOURCE_NAMES
 from mesosctl.transport.http import HttpServer, Login
 from tests.unit.team import CONF, NODE_KEY, OPERATORS, SERVERS, Team, inventory
 
@@ -236,13 +236,13 @@ def test_diverged_records_are_refused_until_the_operator_decides(team):
 
 def test_a_cluster_without_a_record_gets_one_and_nothing_else(team):
     for host in team.hosts.values():
-        host.resources = {key: item for key, item in host.resources.items() if key not in NAMES.values()}
+        host.resources = {key: item for key, item in host.resources.items() if key not in RESOURCE_NAMES.values()}
     team.anna.state.record.unlink()
     before = team.hosts.snapshot()
     team.anna.run("bootstrap -y")
     after = team.hosts.snapshot()
     assert {key for name in after for key in after[name] if after[name][key] != before[name].get(key)} == {
-        *NAMES.values()
+        *RESOURCE_NAMES.values()
     }
 
 
@@ -329,7 +329,7 @@ def test_the_advice_for_a_new_name_leads_out(team):
 
 def test_the_advice_for_secrets_that_no_master_shares_leads_out(team):
     for name in SERVERS:
-        del team.hosts[name].resources[NAMES[PASSWORDS]]
+        del team.hosts[name].resources[RESOURCE_NAMES[PASSWORDS]]
     assert "[cluster-secrets] run `mesosctl state export" in refused(team, team.ben, "bootstrap -y")
     team.ben.import_(team.anna.export())
     team.ben.run("bootstrap -y")
@@ -372,7 +372,7 @@ def test_a_revocation_fails_for_a_host_that_the_inventory_lacks(team):
 
 def test_a_revocation_fails_where_sshd_may_still_accept_the_key(team, monkeypatch):
     line = "no-pty ssh-rsa AAAAcleo"
-    place = KeyPlace(host="s1", account="ops", file="/keys", section=Section.OUTSIDE, line=line, is_accepted=True)
+    place = KeyOccurrence(host="s1", account="ops", file="/keys", section=Section.OUTSIDE, line=line, is_accepted=True)
     found = KeySearch(places=[place, replace(place, host="s2", is_accepted=False)], unsearched={"a1": ["eve"]})
     monkeypatch.setattr(revocation, "search_accounts", lambda run, revoked: found)
 

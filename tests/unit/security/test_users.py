@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts, ServiceConfiguration
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.users import parse_users
 from mesosctl.resources.types import Service
@@ -38,7 +38,9 @@ def hosts(cli, monkeypatch):
     monkeypatch.setattr("mesosctl.tasks.safety_checks.identity.find_refusals", lambda *_, **__: [])
     hosts = FakeHosts(monkeypatch)
     for name in ("m1", "m2", "m3", "a1"):
-        hosts[name].facts = replace(hosts[name].facts, mesos=MesosFacts(agent=Configured(flags={"logins": "a"})))
+        hosts[name].facts = replace(
+            hosts[name].facts, mesos=MesosFacts(agent=ServiceConfiguration(flags={"logins": "a"}))
+        )
     return hosts
 
 
@@ -100,7 +102,7 @@ def test_a_refusal_or_a_dry_run_changes_nothing(mesosctl, hosts, line, code):
 
 
 def test_users_are_refused_where_nothing_enforces_them(mesosctl, hosts):
-    hosts["a1"].facts = replace(hosts["a1"].facts, mesos=MesosFacts(agent=Configured()))
+    hosts["a1"].facts = replace(hosts["a1"].facts, mesos=MesosFacts(agent=ServiceConfiguration()))
     assert "upgrade" in mesosctl("user add ann --level read", 4)["error"]["fix"]
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "distribution: clusterd\n")
     assert "bundled runtime" in mesosctl("user add ann --level read", 4)["error"]["message"]

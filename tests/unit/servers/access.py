@@ -8,7 +8,7 @@ from typing import Any
 
 import aiohttp
 
-from mesosctl.runtime.authorization import OBJECTS, Acls, parse_acls
+from mesosctl.runtime.authorization import OBJECT_KEYS, Acls, parse_acls
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.authentication import basic_header
@@ -16,7 +16,7 @@ from mesosctl.runtime.http.server import create_application, serve
 from mesosctl.runtime.master import endpoints
 from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.security import build_authentication, load_logins
-from mesosctl.runtime.master.server import STREAM_ID, Server
+from mesosctl.runtime.master.server import STREAM_ID_HEADER, Server
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.shared.logins import LoginEntry, format_logins
@@ -44,7 +44,7 @@ async def asked(folder: Path, flags: tuple[str, ...], *requests: tuple[str, str,
         for method, path, header, body in requests:
             headers = {"Authorization": header} if header else {}
             if stream and path.endswith("scheduler"):
-                headers[STREAM_ID] = stream
+                headers[STREAM_ID_HEADER] = stream
             if body is not None:
                 headers["Content-Type"] = "application/json"
             answer = await session.request(
@@ -54,8 +54,8 @@ async def asked(folder: Path, flags: tuple[str, ...], *requests: tuple[str, str,
                 data=body if body is None or isinstance(body, bytes) else json.dumps(body),
                 allow_redirects=False,
             )
-            if answer.status == 200 and answer.headers.get(STREAM_ID):
-                stream = answer.headers[STREAM_ID]
+            if answer.status == 200 and answer.headers.get(STREAM_ID_HEADER):
+                stream = answer.headers[STREAM_ID_HEADER]
                 answers.append(200)  # and is read no further
             else:
                 text = await answer.text()
@@ -76,7 +76,7 @@ def acls(permissive: bool = True, /, **rules: Any) -> Acls:
     """By action, pairs of whom and what a rule is about."""
     given: dict[str, Any] = {"permissive": permissive}
     for action, pairs in rules.items():
-        given[action] = [{"principals": who, OBJECTS[action]: what} for who, what in pairs]
+        given[action] = [{"principals": who, OBJECT_KEYS[action]: what} for who, what in pairs]
     return parse_acls(json.dumps(given))
 
 

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.authorization import OBJECTS, Permit
+from mesosctl.runtime.authorization import OBJECT_KEYS, Permit
 from mesosctl.runtime.flags.base import FlagError, load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.actions import Change
@@ -297,7 +297,7 @@ OK = (200, None, "")
 def test_operators_do_what_they_may(tmp_path: Path) -> None:
     lists = {
         action: [{"principals": some("ops"), name: ANY}, {"principals": ANY, name: NONE}]
-        for action, name in OBJECTS.items()
+        for action, name in OBJECT_KEYS.items()
     }
     weights = {"type": "UPDATE_WEIGHTS", "update_weights": {"weight_infos": [{"role": "a", "weight": 2.0}]}}
     quota = {

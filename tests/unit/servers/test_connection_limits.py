@@ -14,7 +14,7 @@ from aiohttp import web
 
 from mesosctl.runtime.daemon import PrintableFormatter
 from mesosctl.runtime.http import connections
-from mesosctl.runtime.http.connections import ConnectionLimits, Connections, trust
+from mesosctl.runtime.http.connections import ConnectionLimits, Connections, lift_connection_limits
 from mesosctl.runtime.http.local_peers import find_local_peer
 from mesosctl.runtime.http.server import create_application, serve
 
@@ -39,7 +39,7 @@ class Server:
 async def serving(limits: ConnectionLimits, *, needs_login: bool = True) -> AsyncIterator[Server]:
     async def answer(request: web.Request) -> web.Response:
         if request.path == "/login":
-            trust(request)
+            lift_connection_limits(request)
         await request.read()
         return web.Response()
 

@@ -106,7 +106,7 @@ def test_a_master_shows_the_same_in_pieces(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_long_bodies_are_sent_whole(monkeypatch: pytest.MonkeyPatch) -> None:
     """Plain and compressed, and for HEAD only how long they are."""
-    monkeypatch.setattr(answers, "_LONG_BYTES", 0)
+    monkeypatch.setattr(answers, "_LARGE_BODY_BYTES", 0)
     monkeypatch.setattr(long_bodies, "_BLOCK_BYTES", 7)
 
     async def scenario(running: Running) -> None:

@@ -11,7 +11,7 @@ from mesosctl.runtime.executor.agent_link import AgentConnection, AgentEndpoint
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.https_hint import MAX_DISCARDED_BYTES, MAX_HEAD_BYTES
 from mesosctl.runtime.http.server import serve
-from mesosctl.runtime.marathon.api.proxy import VIA
+from mesosctl.runtime.marathon.api.proxy import VIA_HEADER
 from mesosctl.runtime.tls import load_server_tls
 from tests.authority import Authority
 
@@ -101,7 +101,7 @@ def test_only_a_well_formed_host_is_repeated(settings, host, address):
         pytest.param(request("User-Agent: Python/3.11 aiohttp/3.13.2"), id="agent, master or scheduler"),
         pytest.param(request("User-Agent: libprocess/scheduler@127.0.0.1:1"), id="libmesos"),
         pytest.param(request("User-Agent: mesos-executor"), id="health check"),
-        pytest.param(request(CURL, f"{VIA}: 1.1 m2:8080"), id="forwarded by Marathon"),
+        pytest.param(request(CURL, f"{VIA_HEADER}: 1.1 m2:8080"), id="forwarded by Marathon"),
         pytest.param(request("User-Agent: Go", line="POST /slave(1)/api/v1/executor HTTP/1.1"), id="other executor"),
         pytest.param(b"\x00\x01binary", id="not HTTP"),
         pytest.param(b"GET nonsense\r\n\r\n", id="bad request line"),

@@ -142,8 +142,8 @@ class AgentProcess(Process):
         for stream in self._streams.values():
             stream.close_server()
         self.loop.crash()
-        if hasattr(self, "_journal") and self._journal._file >= 0:
-            os.close(self._journal._file)
+        if hasattr(self, "_journal") and self._journal._journal_descriptor >= 0:
+            os.close(self._journal._journal_descriptor)
 
     def refused(self, reason: str) -> None:
         """The master does not want this agent: it ends its containers, and is a new one after its restart."""
@@ -287,12 +287,12 @@ class AgentProcess(Process):
     def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
         return None
 
-    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
+    def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
         return []
 
-    def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
+    def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None: ...
 

@@ -72,7 +72,7 @@ class Loop:
                 if world.chance(0.5):
                     if work.__name__ == "_commit" and world.chance(0.5):
                         line = msgspec.json.encode(arguments[0])
-                        os.write(work.__self__._file, line[: int(len(line) * world.random.random())])
+                        os.write(work.__self__._journal_descriptor, line[: int(len(line) * world.random.random())])
                     break
                 work(*arguments)
 

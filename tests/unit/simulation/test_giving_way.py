@@ -11,7 +11,7 @@ import pytest
 from mesosctl.runtime.marathon.core.structs import Condition, Goal
 from mesosctl.shared.marathon_model import Group, Setup, app_json, stamp_versions
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
-from mesosctl.shared.marathon_model.stated_strategy import states_strategy
+from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 from tests.unit.simulation.agents import Host
 from tests.unit.simulation.small_cluster import Json, SmallCluster, small_cluster
 
@@ -104,7 +104,7 @@ def test_a_strategy_is_stated_by_a_file_and_not_by_sending_back_what_marathon_sh
         draft = TreeDraft(root, Setup())
         draft.apply(Edit("app", "/web", raw, is_partial=is_partial))
         root = stamp_versions(root, draft.tree, "2030-01-01T00:00:00.000Z")
-        return states_strategy(root.apps["/web"])
+        return has_explicit_strategy(root.apps["/web"])
 
     def shown() -> Json:
         return {name: value for name, value in app_json(root.apps["/web"]).items() if name != "version"}

@@ -4,7 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from mesosctl.transport.prompts import ATTEMPTS, Prompts, Purpose, Question, Reply
+from mesosctl.transport.prompts import MAX_ATTEMPTS, Prompts, Purpose, Question, Reply
 
 HOSTS = [f"h{number}" for number in range(20)]
 
@@ -45,7 +45,7 @@ def test_a_typo_reaches_one_host(is_typed_ahead):
 def test_the_attempts_are_counted_over_all_hosts(answers):
     site = Site(*answers)
     assert site.log_in_everywhere() == {Reply.REJECTED, Reply.WITHHELD}
-    assert len(site.failures) == ATTEMPTS
+    assert len(site.failures) == MAX_ATTEMPTS
 
 
 def test_an_empty_answer_ends_the_question_for_all_hosts():

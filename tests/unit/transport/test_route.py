@@ -18,7 +18,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Role, Ssh
 from mesosctl.model.addresses import AddressKind, ClusterAddress
 from mesosctl.tasks.marathon.component import MarathonHealth
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.mesos.master import MastersHealth
 from mesosctl.tasks.status import HostStatus
 from mesosctl.transport import route
 from mesosctl.transport.route import Routes, Way
@@ -39,7 +39,7 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
     monkeypatch.setattr(socket, "getaddrinfo", look_up)
     (tmp_path / "ssh_host_ed25519_key.pub").write_text(f"{OWN_KEY} root@here\n")
-    monkeypatch.setattr(route, "OWN_HOST_KEYS", tmp_path)
+    monkeypatch.setattr(route, "OWN_HOST_KEY_FOLDER", tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     return tmp_path / ".ssh/config"
@@ -153,7 +153,7 @@ def status_text(folder: Path, inventory: str, capsys: pytest.CaptureFixture[str]
     cluster = load_inventory(folder / "inventory.yaml")
     healths = {
         "marathon": MarathonHealth(leaders=(marathon,), followers=(), missing=(), address="", apps=0, tasks=0),
-        "masters": Masters(
+        "masters": MastersHealth(
             leaders=(master,),
             followers=(),
             missing=(),

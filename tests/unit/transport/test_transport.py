@@ -19,7 +19,7 @@ from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.host_key_scan import HostKeyScan, State, list_stored_keys, store
 from mesosctl.transport.host_keys import HostKey, StoredKeys, TrustedKeys, parse_key, verify_host_key
 from mesosctl.transport.session import LineSplitter
-from mesosctl.transport.sudo import Root
+from mesosctl.transport.sudo import RootLauncher
 
 ED = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f"
 OTHER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIB8eHRwbGhkYFxYVFBMSERAPDg0MCwoJCAcGBQQDAgEA"
@@ -344,6 +344,6 @@ class TestLines:
 
 def test_sudo_gets_an_unpredictable_prompt() -> None:
     one = host(user="ops", sudo=True, sudo_password=Secret("env:P", "pass"))
-    first, second = (Root(one, "exec sh -s", lambda data: None).command for _ in range(2))
+    first, second = (RootLauncher(one, "exec sh -s", lambda data: None).command for _ in range(2))
     assert first != second
     assert "pass" not in first

@@ -30,12 +30,12 @@ from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, NEVER_ROOT, SU
 
 SOURCE = "the backup"
 """What messages call the origin of the definitions, in place of a file name."""
-_AS_IT_WAS = (*(code.value for code in Code), WAITING_DATA)
+_ACCEPTED_WARNINGS = (*(code.value for code in Code), WAITING_DATA)
 """The ids of all warnings about probable mistakes in a definition.
 
 They are accepted, because the app has run with those mistakes before.
 """
-_OWN_DEFINITION = (
+_CORRECT_DEFINITION_ADVICE = (
     "nothing was changed. To restore the data anyway, apply a corrected definition with `instances: 0`, and add "
     "--replace-volume"
 )
@@ -167,7 +167,9 @@ def validate_comebacks(
     if error := admission.make_refusal_error(Verdict(refusals=refusals), command="restore"):
         # An app is locked while another deployment is changing it.
         is_locked = all(finding.code == Code.LOCKED for finding in refusals)
-        raise RefusedError(error.what, fix="run this again once it has ended" if is_locked else _OWN_DEFINITION)
+        raise RefusedError(
+            error.what, fix="run this again once it has ended" if is_locked else _CORRECT_DEFINITION_ADVICE
+        )
 
     # `WAITING_DATA` warns that the trash has data of an app that is being created. The restore's plan lists such data
     # itself.
@@ -196,7 +198,7 @@ def _make_release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApp
         definitions=[Definition(SOURCE, body) for body in definitions],
         options=options,
         rolls_back=False,
-        accepted=_AS_IT_WAS,
+        accepted=_ACCEPTED_WARNINGS,
     )
 
 

@@ -58,7 +58,7 @@ from mesosctl.shared.marathon_model.job import job_path
 from mesosctl.support.text import list_some
 
 UNFINISHED = "The restore is not finished. Run the same command again."
-ELSEWHERE = f"--replace-volume --accept {LOST_VOLUMES}"
+RESTORE_ELSEWHERE_OPTIONS = f"--replace-volume --accept {LOST_VOLUMES}"
 """The options that restore an app whose host is lost."""
 
 
@@ -218,7 +218,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             verdict = comeback.validate_comebacks(
                 connection, [app.comeback for app in apps if app.comeback], groups, missing_secrets
             )
-            is_marathon_current = bool((marathon.settings().setup or {}).get("restores_apps"))
+            is_marathon_current = bool((marathon.cached_info().setup or {}).get("restores_apps"))
 
         is_pending = bool(groups or missing_secrets or any(app.comeback or app.refill for app in apps))
         if not is_pending:
@@ -462,7 +462,8 @@ def _require_available(apps: Sequence[AppPlan]) -> None:
             raise RefusedError(
                 f"{app.saved.id} exists, but no agent reports its volume; nothing was changed",
                 where=site.host if site else None,
-                fix=f"`mesosctl doctor` says why. If the host is lost, restore on another one: add {ELSEWHERE}",
+                fix="`mesosctl doctor` says why. If the host is lost, restore on another one: "
+                f"add {RESTORE_ELSEWHERE_OPTIONS}",
             )
 
 

@@ -42,7 +42,7 @@ from mesosctl.shared.marathon_model.answers.residents import Resident
 
 HOLD = UNFINISHED_RESTORE
 """The reason under which Marathon records the holds."""
-NOTICE_SECONDS = 120.0
+_NOTICE_LOST_HOST_SECONDS = 120.0
 """How long the master may take to notice that a host is lost."""
 
 
@@ -268,9 +268,9 @@ class Refill:
         self._plan = plan
         self._data = data
         self._renames = renames
-        self._stopped: list[Resident] = []
+        self._newly_held: list[Resident] = []
         """The instances with existing volumes that were not held until this refill stopped them."""
-        self._may_have_changed = False
+        self._volumes_may_have_changed = False
         self._released: list[Resident] = []
 
     def run(self) -> None:
@@ -327,7 +327,7 @@ class Refill:
             for instance in with_volumes.values():
                 self._stop_instance(residents, instance)
             for saved_id, instance in with_volumes.items():
-                held[saved_id] = residents.wait(instance.id, _is_stopped, "stopped")
+                held[saved_id] = residents.wait(instance.id, _is_stopped_with_volumes, "stopped")
                 if _get_volume_ids(held[saved_id]) != _get_volume_ids(instance):
                     raise MesosctlError(f"the volumes of {instance.app} have just changed", fix="run this again")
         return held
@@ -339,7 +339,7 @@ class Refill:
         if not _is_out_of_service(instance):
             self._context.events.say(f"Waiting until the master has lost sight of {app} on {host}")
             try:
-                with self._connect_residents(NOTICE_SECONDS) as short_timeout_client:
+                with self._connect_residents(_NOTICE_LOST_HOST_SECONDS) as short_timeout_client:
                     short_timeout_client.wait(instance.id, _is_out_of_service, "unreachable")
             except ResidentTimeout:
                 raise MesosctlError(
@@ -369,7 +369,7 @@ class Refill:
 
         try:
             with self._connect_residents(PLACING_SECONDS) as short_timeout_client:
-                return short_timeout_client.wait(instance.id, _is_stopped, "placed")
+                return short_timeout_client.wait(instance.id, _is_stopped_with_volumes, "placed")
         except ResidentTimeout:
             raise MesosctlError(
                 f"no agent can take the volumes of {app}",
@@ -382,7 +382,7 @@ class Refill:
             self._context.events.say(f"Stopping {instance.app} on {instance.site.host}")
         self._context.record_change(f"{instance.id} held")
         if not instance.held_for:
-            self._stopped.append(instance)
+            self._newly_held.append(instance)
         residents.hold(instance.id, HOLD)
 
     def _fill_instance(self, saved: SavedInstance, instance: Resident) -> None:
@@ -393,7 +393,7 @@ class Refill:
             # The backup has one tar stream for each volume, in the order of `data.volumes`.
             stream_index = data.volumes.index(source)
             name = self._plan.names[source.path]
-            volume = await_volume(context, volume_ids[name], self._find_host_name(instance))
+            volume = await_volume(context, volume_ids[name], self._find_inventory_name(instance))
             size = data.streams.size(stream_index)
             context.events.say(f"Filling {source.app}: volume {name} on {volume.host}")
             with closing(data.streams.read(stream_index)) as chunks, data.meter(source.app, size) as on_progress:
@@ -410,7 +410,7 @@ class Refill:
             if self._renames and saved.hostname not in ("", instance.hostname):
                 residents.rename(instance.id, saved.hostname)
 
-    def _find_host_name(self, instance: Resident) -> str:
+    def _find_inventory_name(self, instance: Resident) -> str:
         """Return the inventory's name for the agent that has an instance's volumes, or "" if it is unknown.
 
         With that name only one agent has to be asked for a volume. Asking all agents would mean waiting for a lost one.
@@ -421,16 +421,16 @@ class Refill:
     def _note_end_of_stream(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the chunks, and then note that a volume may have changed. It cannot change before its stream ends."""
         yield from chunks
-        self._may_have_changed = True
+        self._volumes_may_have_changed = True
 
     def _resume_if_unchanged(self) -> None:
         """After a failure, let the instances that this refill has stopped start again.
 
         They stay held if a volume may already have changed.
         """
-        if self._stopped and not self._may_have_changed:
+        if self._newly_held and not self._volumes_may_have_changed:
             with suppress(MesosctlError):
-                self._release_holds(self._stopped)
+                self._release_holds(self._newly_held)
                 self._context.events.warn(f"{self._plan.app} keeps its current data, and may start again")
 
     def _release_holds(self, instances: Sequence[Resident]) -> None:
@@ -457,5 +457,5 @@ def _is_out_of_service(resident: Resident) -> bool:
     return resident.stopped or resident.unreachable
 
 
-def _is_stopped(resident: Resident) -> bool:
+def _is_stopped_with_volumes(resident: Resident) -> bool:
     return resident.stopped and resident.site is not None

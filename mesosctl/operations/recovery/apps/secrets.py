@@ -44,7 +44,7 @@ class ComparedSecret:
     """The backup's value, if the secret is missing."""
 
 
-class _Sealed(msgspec.Struct, frozen=True):
+class _EncryptedValue(msgspec.Struct, frozen=True):
     """The part of a secret's record in ZooKeeper that holds its current value."""
 
     key: str
@@ -118,7 +118,7 @@ def _read_present_records(context: ClusterReader, backup: Data, names: Sequence[
 def _decrypt_value(data: Data, name: str, keys: SecretKeys) -> bytes | None:
     """Return the value of a secret in `data`, or None if its record is unreadable or none of the keys fits."""
     try:
-        encrypted = msgspec.convert(trees.decode_record(data, trees.SECRET + name), _Sealed)
+        encrypted = msgspec.convert(trees.decode_record(data, trees.SECRET + name), _EncryptedValue)
     except msgspec.ValidationError:
         return None
     by_fingerprint: Mapping[str, bytes] = {secret_cipher.fingerprint(key): key for key in map(str.encode, keys)}

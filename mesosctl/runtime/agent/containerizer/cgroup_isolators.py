@@ -306,11 +306,11 @@ class PidsIsolator(CgroupIsolator):
 
     def __init__(self, groups: ContainerGroups, most: int | None = None) -> None:
         super().__init__(groups)
-        self._most = most
+        self._max_pids = most
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
-        if first and self._most:
-            self._main.write(container_id, "pids.max", self._most)
+        if first and self._max_pids:
+            self._main.write(container_id, "pids.max", self._max_pids)
 
     def read_usage(self, container_id: str) -> Json:
         return {

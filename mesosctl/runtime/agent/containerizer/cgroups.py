@@ -113,8 +113,8 @@ class ContainerGroups:
         """
         self._controller = controller
         self.version = hierarchy.version
-        self._agent = agent_key(work_dir)
-        self._own_parent = hierarchy.path / root / self._agent
+        self._agent_hash = agent_key(work_dir)
+        self._own_parent = hierarchy.path / root / self._agent_hash
         """The parent of the groups that are not in the slice."""
         self._slice = hierarchy.path / slice_name(root)
         self._use_slice = use_slice
@@ -122,7 +122,7 @@ class ContainerGroups:
         # In the slice, the agent's group holds no containers, and only keeps the controller enabled. systemd would
         # disable the controller in the slice when the last Docker container ends. The kernel forbids that while a child
         # group has the controller in its `subtree_control`.
-        agent_group = self._slice / self._agent if use_slice else self._own_parent
+        agent_group = self._slice / self._agent_hash if use_slice else self._own_parent
         agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
             for group in (hierarchy.path, agent_group.parent, agent_group):
@@ -130,14 +130,14 @@ class ContainerGroups:
 
     def path(self, name: str) -> Path:
         """Return the directory of a group: where it is if it exists, and otherwise where it would be created."""
-        return self._slice / f"{self._agent}-{name}" if self.is_in_slice(name) else self._own_parent / name
+        return self._slice / f"{self._agent_hash}-{name}" if self.is_in_slice(name) else self._own_parent / name
 
     def is_in_slice(self, name: str) -> bool:
         """Check whether a container's group is in the slice or, if it does not exist yet, would be created there."""
         outermost = name.partition("/")[0]
         if self._use_slice:
             return not self._own_parent.joinpath(outermost).is_dir()
-        return self._slice.joinpath(f"{self._agent}-{outermost}").is_dir()
+        return self._slice.joinpath(f"{self._agent_hash}-{outermost}").is_dir()
 
     def governs(self, name: str) -> bool:
         """Check whether this controller applies to a container.
@@ -182,7 +182,7 @@ class ContainerGroups:
     def list_container_ids(self) -> set[str]:
         """Return the ids of all top-level containers of this agent that have a group."""
         own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
-        return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent}-*")}
+        return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent_hash}-*")}
 
     def write(self, container_id: str, name: str, value: str | int) -> None:
         self.path(container_id).joinpath(name).write_text(str(value))

@@ -65,7 +65,7 @@ from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.names.published import read_container_resolver
 from mesosctl.runtime.posix_acl import grant_read_access
 from mesosctl.runtime.process.control_groups import find_container_group, read_memory_statistics
-from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
+from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR_VARIABLE, DOCKER_SETTINGS_VARIABLE, SpawnRequest
 from mesosctl.runtime.process.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
@@ -124,12 +124,12 @@ class DockerContainerizer:
             self.engine, self.images, flags.work_dir, partial(_images_of, executors), clock.monotonic
         )
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
-        self._variables = parse_configured_variables(flags.executor_environment_variables)
+        self._configured_variables = parse_configured_variables(flags.executor_environment_variables)
 
         self._updating = asyncio.Lock()
-        self._pulls = Timings()
-        self._pull_shares = Shares(PULLS)
-        self._private = PrivateImages(flags.work_dir) if flags.private_images else None
+        self._pull_timings = Timings()
+        self._pull_slots = Shares(PULLS)
+        self._private_images = PrivateImages(flags.work_dir) if flags.private_images else None
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""
@@ -172,7 +172,7 @@ class DockerContainerizer:
             if executor.is_command:
                 build_task_request(place, next(executor.tasks()).info)
             else:
-                variables[CUSTOM_EXECUTOR] = encode(executor.info).decode()
+                variables[CUSTOM_EXECUTOR_VARIABLE] = encode(executor.info).decode()
                 create_request(place, container, executor.info.command or CommandInfo(shell=False))
 
             docker = get_docker_info(container)
@@ -182,7 +182,7 @@ class DockerContainerizer:
             if container.type is ContainerInfo.Type.MESOS:
                 place = await self._with_mesos_defaults(place, docker.image, executor.user)
             place = await self._with_user(place, container, executor)
-            variables[DOCKER_PLACE] = msgspec.json.encode(place).decode()
+            variables[DOCKER_SETTINGS_VARIABLE] = msgspec.json.encode(place).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
 
@@ -225,7 +225,7 @@ class DockerContainerizer:
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
         own_names = (variable.name for environment in environments for variable in environment.variables)
-        return read_container_proxy([*own_names, *self._variables]) | self._variables
+        return read_container_proxy([*own_names, *self._configured_variables]) | self._configured_variables
 
     async def _with_mesos_defaults(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """Return the settings for a container of type MESOS that has a Docker image.
@@ -315,16 +315,16 @@ class DockerContainerizer:
         owner = owner_of(executor)  # its Marathon app, or else its framework
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
-        async with self._pull_shares.take_slot(owner):
+        async with self._pull_slots.take_slot(owner):
             # Another task of the app may have pulled it meanwhile.
             if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
                 await self._pull(docker, executor)
 
     async def _is_cached_for(self, name: str, owner: str) -> bool:
-        if self._private is None:
+        if self._private_images is None:
             return await self.engine.has_image(name)
         image = await self.engine.inspect_image(name)
-        return image is not None and self._private.may_use(image.id, owner)
+        return image is not None and self._private_images.may_use(image.id, owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
         """Pull an image with the right registry credentials, and record the pull. Raises LaunchError if it fails.
@@ -341,7 +341,7 @@ class DockerContainerizer:
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
         cached_ids: set[str] = set()
-        if self._private and has_own_login:
+        if self._private_images and has_own_login:
             cached_ids = {image.id for image in await self.engine.list_images()}
 
         began = self._clock.monotonic()
@@ -350,13 +350,15 @@ class DockerContainerizer:
                 await self._pull_with_retries(docker.image, login)
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
-        self._pulls.add(self._clock.monotonic() - began)
+        self._pull_timings.add(self._clock.monotonic() - began)
 
-        if self._private and (image := await self.engine.inspect_image(docker.image)):
+        if self._private_images and (image := await self.engine.inspect_image(docker.image)):
             if has_own_login:
-                self._private.record_private_pull(image.id, owner_of(executor), was_cached=image.id in cached_ids)
+                self._private_images.record_private_pull(
+                    image.id, owner_of(executor), was_cached=image.id in cached_ids
+                )
             else:
-                self._private.record_public_pull(image.id)
+                self._private_images.record_public_pull(image.id)
 
     async def _pull_with_retries(self, image: str, login: Mapping[str, str] | None) -> None:
         """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
@@ -515,7 +517,7 @@ class DockerContainerizer:
         )
 
     def metrics(self) -> dict[str, float]:
-        return dict(self._pulls.metrics("containerizer/docker/image_pull_ms"))
+        return dict(self._pull_timings.metrics("containerizer/docker/image_pull_ms"))
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         try:

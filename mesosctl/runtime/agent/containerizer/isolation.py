@@ -39,7 +39,7 @@ from mesosctl.runtime.process.spawn import may_join, may_unshare
 
 log = logging.getLogger(__name__)
 
-_TRIAL = "trial"
+_TEST_GROUP = "trial"
 """The name of a temporary cgroup that tests whether the agent can put processes into cgroups."""
 _ALIASES = {
     "process": ("posix/cpu", "posix/mem"),
@@ -129,9 +129,9 @@ def _make_process_tracker(flags: AgentFlags) -> list[Isolator]:
     with suppress(OSError):
         if os.geteuid() == 0 and (hierarchy := find_tracking_hierarchy(flags.cgroups_hierarchy)):
             groups = _make_groups(hierarchy, controller=None, flags=flags)
-            groups.create(_TRIAL)
-            works = may_join(str(groups.path(_TRIAL)))
-            groups.remove(_TRIAL)
+            groups.create(_TEST_GROUP)
+            works = may_join(str(groups.path(_TEST_GROUP)))
+            groups.remove(_TEST_GROUP)
             if works:
                 return [ProcessTracker(groups)]
     log.info("Tracking the processes of tasks without control groups")

@@ -25,13 +25,13 @@ from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import secret_data
 
 Json = dict[str, Any]
-_HELPER = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
+_HELPER_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 _HELPER_SECONDS = 30.0
 _NO_LOGIN = "credentials not found"
 """What a helper prints if it has no login for a registry. That is no error, since the image may be public."""
-_TOKEN = "<token>"
+_TOKEN_USER_NAME = "<token>"
 """The user name by which a helper says that its secret is an identity token."""
-_SETTINGS = {"credHelpers", "credsStore"}
+_HELPER_KEYS = {"credHelpers", "credsStore"}
 """Keys that identify a `config.json` even if it has no `auths`.
 
 A file with neither these keys nor `auths` is in the older format of `.dockercfg`, which has the logins at its top
@@ -120,7 +120,7 @@ def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | N
     helper = next((helpers[name] for name in helpers if _refers_to_registry(name, registry)), config.get("credsStore"))
     if not helper:
         return None
-    if not isinstance(helper, str) or not _HELPER.fullmatch(helper):
+    if not isinstance(helper, str) or not _HELPER_NAME.fullmatch(helper):
         raise ValueError(f"The Docker configuration has an invalid credential helper name: {helper!r}")
 
     program = f"docker-credential-{helper}"
@@ -144,7 +144,7 @@ def _ask_credential_helper(config: Json, registry: str) -> Mapping[str, str] | N
         raise ValueError(
             f"{program} is not a working credential helper: it must print a Username and a Secret"
         ) from None
-    if user == _TOKEN:
+    if user == _TOKEN_USER_NAME:
         return {"identitytoken": secret, "serveraddress": registry}
     return {"username": user, "password": secret, "serveraddress": registry}
 
@@ -153,7 +153,7 @@ def _find_stored_login(config: Json, registry: str) -> Mapping[str, str] | None:
     """Return the login for a registry that is written in the configuration itself, or None."""
     if "auths" in config:
         logins = config["auths"]
-    elif config.keys() & _SETTINGS:  # a `config.json` that only names helpers
+    elif config.keys() & _HELPER_KEYS:  # a `config.json` that only names helpers
         return None
     else:  # the format of `.dockercfg`
         logins = config

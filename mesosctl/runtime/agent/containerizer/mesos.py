@@ -22,7 +22,7 @@ from mesosctl.runtime.agent.statistics import read_process_usage
 from mesosctl.runtime.background import skip_on_failure
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import runs_in_docker
-from mesosctl.runtime.process.spawn import KIND, TASK_USER, Preparation, SpawnRequest
+from mesosctl.runtime.process.spawn import EXECUTOR_KIND_VARIABLE, TASK_USER_VARIABLE, Preparation, SpawnRequest
 from mesosctl.runtime.process.task_process import command_line
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
@@ -48,10 +48,10 @@ class MesosContainerizer:
         self._isolators = isolators
         self._fork_server = fork_server
         self._clock = clock
-        self._limited = limited
+        self._on_limit_exceeded = limited
         self._destroy_errors = 0
         self._containers: set[str] = set()
-        self._watching = False
+        self._is_check_scheduled = False
 
     def supports(self, container: ContainerInfo | None) -> bool:
         return not runs_in_docker(container)
@@ -77,7 +77,7 @@ class MesosContainerizer:
             # The new process becomes the command executor, unless it is told to be the default one, or gets the command
             # of a custom executor.
             if executor.info.type is ExecutorInfo.Type.DEFAULT:
-                variables[KIND] = "default"
+                variables[EXECUTOR_KIND_VARIABLE] = "default"
             elif not executor.is_command:
                 if executor.info.command is None:
                     raise LaunchError("The executor has no command")
@@ -86,7 +86,7 @@ class MesosContainerizer:
             raise LaunchError(str(error)) from None
 
         if executor.is_command and executor.user is not None:
-            variables[TASK_USER] = executor.user
+            variables[TASK_USER_VARIABLE] = executor.user
         self._fork_server.launch(
             SpawnRequest(
                 container_id=executor.container_id,
@@ -190,8 +190,8 @@ class MesosContainerizer:
     def _start_tracking(self, container_id: str) -> None:
         """Add a container to those whose limits are checked, and start the checks if they are not running."""
         self._containers.add(container_id)
-        if self._isolators and not self._watching:
-            self._watching = True
+        if self._isolators and not self._is_check_scheduled:
+            self._is_check_scheduled = True
             self._clock.after(_LIMITS_SECONDS, self._check_limits)
 
     def _check_limits(self) -> None:
@@ -200,7 +200,7 @@ class MesosContainerizer:
             with skip_on_failure(log, f"check the limits of container {container_id}"):
                 if ending := self.find_exceeded_limit(container_id):
                     self._containers.discard(container_id)
-                    self._limited(container_id, ending)
-        self._watching = bool(self._containers)
-        if self._watching:
+                    self._on_limit_exceeded(container_id, ending)
+        self._is_check_scheduled = bool(self._containers)
+        if self._is_check_scheduled:
             self._clock.after(_LIMITS_SECONDS, self._check_limits)

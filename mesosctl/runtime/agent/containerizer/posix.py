@@ -62,10 +62,10 @@ class PrivilegesIsolator(Isolator):
     """
 
     def __init__(self, confines: Callable[[str | None], bool]) -> None:
-        self._confines = confines
+        self._is_confined_user = confines
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
-        return {"no_new_privileges": self._confines(executor.user)}
+        return {"no_new_privileges": self._is_confined_user(executor.user)}
 
 
 class NamesIsolator(Isolator):

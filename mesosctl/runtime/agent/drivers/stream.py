@@ -28,7 +28,7 @@ class ExecutorLink:
         self._agent_id = agent_id
         self._framework = framework
         self._executor_id = executor_id
-        self._again = again
+        self._is_reregistration = again
 
     def tell(self, event: Event) -> None:
         for message in self._translate_event(event):
@@ -40,7 +40,7 @@ class ExecutorLink:
     def _translate_event(self, event: Event) -> Iterator[WireMessage]:
         """Yield the libprocess messages that are equivalent to an event. Some events have none."""
         framework_id = self._framework.info_id
-        if event.subscribed and self._again:
+        if event.subscribed and self._is_reregistration:
             yield messages.ExecutorReregisteredMessage(self._agent_id, event.subscribed.agent_info)
         elif event.subscribed:
             subscribed = event.subscribed

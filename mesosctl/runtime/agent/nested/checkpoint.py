@@ -48,7 +48,7 @@ The agent may make the shell a subreaper, so that the command's orphans become t
 received SIGTERM, the loop waits for them instead. The first `trap` lets the shell survive signals that are meant for
 the command.
 """
-_SIGNALLED = 128
+_SIGNAL_EXIT_CODE_BASE = 128
 """If a command was killed by signal N, a shell reports the exit code 128 + N."""
 
 
@@ -119,6 +119,6 @@ class NestedCheckpoint:
 def unwrap_status(status: int) -> int:
     """Convert the wrapper shell's wait status into that of the command it ran. Both are encoded as by waitpid(2)."""
     code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else 0
-    was_killed = _SIGNALLED < code < _SIGNALLED + signal.NSIG
+    was_killed = _SIGNAL_EXIT_CODE_BASE < code < _SIGNAL_EXIT_CODE_BASE + signal.NSIG
     # The wait status of a killed process is the number of the signal.
-    return code - _SIGNALLED if was_killed else status
+    return code - _SIGNAL_EXIT_CODE_BASE if was_killed else status

@@ -174,11 +174,11 @@ class NestedContainers:
         - `variables` are the environment variables that every container starts with (see `host_variables`).
         - `confines` returns whether a user's processes must be prevented from gaining privileges.
         """
-        self._confines = confines
+        self._is_confined_user = confines
         self._variables = variables or {"PATH": os.environ.get("PATH", os.defpath)}
         self._groups = groups or NestedGroups()
         self._secrets = secrets or SecretFiles(work_dir)
-        self._executor = executor
+        self._find_executor_surroundings = executor
         self._fetch = fetch
         self._work_dir = work_dir
         self._ip = ip
@@ -374,7 +374,7 @@ class NestedContainers:
         container = self._containers.get(name_of(container_id))
         if container and not container.ended.done():
             return replace(container.surroundings, inside=container.pid)
-        surroundings = self._executor(container_id.value) if container_id.parent is None else None
+        surroundings = self._find_executor_surroundings(container_id.value) if container_id.parent is None else None
         if surroundings is None:
             raise NotFoundError(container_id)
         return surroundings
@@ -384,7 +384,7 @@ class NestedContainers:
 
         This is the sandbox of the enclosing executor or, if there is none, the agent's work directory.
         """
-        executor = self._executor(root_of(container_id).value) if container_id.parent else None
+        executor = self._find_executor_surroundings(root_of(container_id).value) if container_id.parent else None
         return executor.directory if executor else self._work_dir
 
     def _create_sandbox(
@@ -455,7 +455,7 @@ class NestedContainers:
             spawn_surroundings = replace(surroundings, environment=container_entry.environment)
 
         preparations = [adopt_orphans] if needs_subreaper else []
-        if self._confines(surroundings.user):
+        if self._is_confined_user(surroundings.user):
             preparations.append(forgo_new_privileges)
         spawn = partial(_spawn, executable, arguments, spawn_surroundings, user, tty, preparations)
 

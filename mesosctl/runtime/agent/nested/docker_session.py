@@ -44,7 +44,7 @@ class DockerSession(AttachableIO):
         self._engine = engine
         self._container = container
         self._tty = tty
-        self._id = ""
+        self._exec_id = ""
         self._background_tasks: set[asyncio.Task[None]] = set()
         self._resizing = asyncio.Lock()
         self.ended: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
@@ -54,7 +54,7 @@ class DockerSession(AttachableIO):
         executable, arguments = command_line(command)
         variables = [f"{name}={value}" for name, value in with_environment({}, command.environment).items()]
         size = self._tty.window_size if self._tty else None
-        self._id = await self._engine.create_exec(
+        self._exec_id = await self._engine.create_exec(
             self._container,
             [executable, *arguments[1:]],
             variables,
@@ -62,7 +62,7 @@ class DockerSession(AttachableIO):
             size=(size.rows, size.columns) if size else None,
         )
 
-        reader, self._writer = await self._engine.start_exec(self._id, tty=self.is_terminal)
+        reader, self._writer = await self._engine.start_exec(self._exec_id, tty=self.is_terminal)
         if self._tty:
             # Docker engines before 23.0 ignore the initial size.
             await self._resize(self._tty)
@@ -75,7 +75,7 @@ class DockerSession(AttachableIO):
         async with self._resizing:
             if self.is_terminal and tty.window_size:
                 with suppress(EngineError):  # the command has ended
-                    await self._engine.resize_exec(self._id, tty.window_size.rows, tty.window_size.columns)
+                    await self._engine.resize_exec(self._exec_id, tty.window_size.rows, tty.window_size.columns)
 
     async def write(self, data: bytes) -> None:
         if not self._writer.is_closing():
@@ -107,7 +107,7 @@ class DockerSession(AttachableIO):
         """Send the signal `number` to the command and its descendants. Do nothing if the command has exited."""
         # Wait until the engine reports the command's pid.
         for _ in range(_START_TRIES):
-            exec_info = await self._engine.inspect_exec(self._id)
+            exec_info = await self._engine.inspect_exec(self._exec_id)
             if exec_info is None or exec_info["ExitCode"] is not None:
                 return
             if exec_info["Pid"]:
@@ -152,7 +152,7 @@ class DockerSession(AttachableIO):
                     async for stream, data in read_frames(reader):
                         await self._send(_Type.STDERR if stream == STDERR else _Type.STDOUT, data)
 
-            while (exec_info := await self._engine.inspect_exec(self._id)) and exec_info["ExitCode"] is None:
+            while (exec_info := await self._engine.inspect_exec(self._exec_id)) and exec_info["ExitCode"] is None:
                 await asyncio.sleep(_POLL_SECONDS)
             # Encode the status as waitpid(2) does: an exit code in the second byte, a signal in the first. If the
             # engine no longer knows the command, it was killed together with its container.

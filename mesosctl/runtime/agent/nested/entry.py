@@ -84,7 +84,7 @@ def build_entry(
 def _find_separate_namespaces(pid: int) -> dict[str, str]:
     """Return the entries of `_NAMESPACES` for the namespaces that process `pid` does not share with the agent."""
 
-    def is_own(name: str) -> bool:
+    def is_separate(name: str) -> bool:
         return os.readlink(f"/proc/{pid}/ns/{name}") != os.readlink(f"/proc/self/ns/{name}")
 
-    return {name: option for name, option in _NAMESPACES.items() if is_own(name)}
+    return {name: option for name, option in _NAMESPACES.items() if is_separate(name)}

@@ -133,7 +133,7 @@ class Switchboard(AttachableIO):
 
         for descriptor in {self._stdin, *(output.descriptor for output in self._outputs)}:
             os.set_blocking(descriptor, False)
-        self._pumps = asyncio.gather(*(self._relay_output(output) for output in self._outputs))
+        self._output_relays = asyncio.gather(*(self._relay_output(output) for output in self._outputs))
 
     def resize(self, tty: TTYInfo) -> None:
         """Resize the terminal."""
@@ -166,7 +166,7 @@ class Switchboard(AttachableIO):
 
         Call this when the container's processes are gone.
         """
-        await self._pumps
+        await self._output_relays
         if not self.is_terminal:
             self.close_input()
         self._input_open = False

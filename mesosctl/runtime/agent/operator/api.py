@@ -14,7 +14,7 @@ from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.operator import nested, reads
 from mesosctl.runtime.agent.operator.context import AgentContext, Exchange, Function, Streaming
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.operator_calls import (
     admit_call,
     common_functions,
@@ -49,7 +49,7 @@ class AgentOperatorApi:
     def __init__(self, context: AgentContext) -> None:
         self._context = context
         # Lets clients that ask for the same large response share the work of building it.
-        self._shared = SharedResponses()
+        self._shared_responses = SharedResponses()
 
     def routes(self) -> list[web.RouteDef]:
         return [web.post("/api/v1", self.handle)]
@@ -76,7 +76,7 @@ class AgentOperatorApi:
         if problem := find_call_problem(call, call.type, _CALLS_WITH_OPTIONAL_ARGUMENTS):
             raise Refusal(400, f"Failed to validate agent::Call: {problem}")
 
-        context = self._context.for_request(request)
+        context = self._context.copy_for_request(request)
         # Only the token of an executor has a container id.
         is_executor = bool(context.caller and context.caller.container_id)
         if is_executor and call.type not in EXECUTOR_CALLS:
@@ -84,7 +84,7 @@ class AgentOperatorApi:
         if call.type in EXECUTOR_CALLS and (is_executor or context.caller is None):
             # The default executor makes these calls for every check of a task, and without a token if authentication is
             # off. So tell the audit log that they are not changes, and it records them only if they are refused.
-            describe(request, changes=False)
+            amend_audit_entry(request, changes=False)
 
         streaming_handler = STREAMING.get(call.type) if call.type else None
         if streaming_handler:
@@ -97,7 +97,9 @@ class AgentOperatorApi:
         handler = FUNCTIONS.get(call.type) if call.type else None
         if call.type is None or handler is None:
             raise not_implemented()
-        return await respond_to_call(request, partial(handler, context, call), media.accept, call.type, self._shared)
+        return await respond_to_call(
+            request, partial(handler, context, call), media.accept, call.type, self._shared_responses
+        )
 
 
 async def _read_calls(request: web.Request, media: AgentMedia) -> AsyncIterator[Call]:

@@ -42,7 +42,7 @@ class AgentContext:
     docker_sessions: DockerSessions | None = None
     """None if the Docker containerizer is not enabled."""
     permit: Permit = ANYTHING
-    """What the caller may do. The default allows everything, and `for_request` replaces it."""
+    """What the caller may do. The default allows everything, and `copy_for_request` replaces it."""
     caller: Principal | None = None
     """The authenticated user or executor. None if the request is not authenticated."""
 
@@ -51,7 +51,7 @@ class AgentContext:
         """The part of the agent that the caller may see."""
         return make_authorized_view(self.agent, self.permit)
 
-    def for_request(self, request: web.Request) -> AgentContext:
+    def copy_for_request(self, request: web.Request) -> AgentContext:
         """Return a copy of this context with the identity and permissions of the request's caller."""
         return replace(self, permit=permit_of(request), caller=principal_of(request))
 

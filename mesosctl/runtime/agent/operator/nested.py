@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.agent.authorized_view import check_container, check_entry, check_launch
+from mesosctl.runtime.agent.authorized_view import check_access_to_task, check_container, check_launch
 from mesosctl.runtime.agent.containerizer.base import Holding, compute_nested_holding
 from mesosctl.runtime.agent.nested import (
     NestedContainers,
@@ -34,7 +34,7 @@ from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.container_info import runs_in_docker
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.audit import describe, log_now
+from mesosctl.runtime.http.audit import amend_audit_entry, log_now
 from mesosctl.runtime.protocol.agent import Call, ProcessIO, Response
 from mesosctl.runtime.protocol.basics import ContainerID, DurationInfo
 from mesosctl.runtime.protocol.codec import MediaType, encode
@@ -65,7 +65,7 @@ async def _start_container(context: AgentContext, launch: LaunchCall | None, *, 
     # A caller who is not an administrator may enter only certain tasks, and only as the task's own user.
     if context.permit.is_limited:
         user = context.nested.user_in(launch.container_id)
-        check_entry(context.agent, context.permit, launch.container_id, user)
+        check_access_to_task(context.agent, context.permit, launch.container_id, user)
         if command.user not in (None, user):
             raise context.permit.make_refusal(f"run commands as a user other than the task's, '{user}'")
 
@@ -160,7 +160,7 @@ async def _handle_session(context: AgentContext, call: Call, exchange: Exchange)
     # Record the app and the container in the request's audit entry.
     if framework_and_executor := context.agent.registry.find_container(root_of(launch.container_id).value):
         _, executor = framework_and_executor
-        describe(exchange.request, target=f"{app_of(executor) or executor.id} {name_of(launch.container_id)}")
+        amend_audit_entry(exchange.request, target=f"{app_of(executor) or executor.id} {name_of(launch.container_id)}")
 
     if not await _start_container(context, launch, session=True):
         return empty_response(202)
@@ -238,7 +238,7 @@ def _authorize(context: AgentContext, container_id: ContainerID, action: str, st
     check_container(context.agent, context.permit, context.caller, container_id, action, standalone)
     # A caller who is not an administrator must also be allowed to run commands in the container's task.
     if context.permit.is_limited:
-        check_entry(context.agent, context.permit, container_id, context.nested.user_in(container_id))
+        check_access_to_task(context.agent, context.permit, container_id, context.nested.user_in(container_id))
 
 
 def _find_attachable(

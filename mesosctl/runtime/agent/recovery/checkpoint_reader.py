@@ -237,7 +237,7 @@ class _CheckpointReader:
     def __init__(self, meta: Path, strict: bool, completed: int | None) -> None:
         self._meta = meta
         self._strict = strict
-        self._completed = completed
+        self._max_completed_runs = completed
         self.errors = 0
 
     def report_unreadable(self, problem: str) -> None:
@@ -293,7 +293,7 @@ class _CheckpointReader:
         ended.sort(reverse=True)
         for run_folder in live:
             yield from self._read_run(run_folder, completed=False)
-        for _, run_folder in ended[: self._completed]:
+        for _, run_folder in ended[: self._max_completed_runs]:
             yield from self._read_run(run_folder, completed=True)
 
     def _read_run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:

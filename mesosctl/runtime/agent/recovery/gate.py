@@ -7,7 +7,7 @@ import asyncio
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.routing import route_path
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -42,7 +42,7 @@ class RecoveryGate:
 
             # Executors retry until the gate opens. Tell the audit log that these requests are not changes: the caller
             # has not been authenticated, and nothing was attempted.
-            describe(request, changes=False)
+            amend_audit_entry(request, changes=False)
             raise Refusal(503, "Agent has not finished recovery")
 
         return gate

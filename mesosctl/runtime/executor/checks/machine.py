@@ -21,7 +21,7 @@ from typing import Protocol
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.executor.checks.targets import (
-    GiveUp,
+    CancelAttempt,
     NotTried,
     Result,
     ResultHandler,
@@ -42,7 +42,7 @@ _EARLY_INTERVAL_SECONDS = 1.0
 class CheckProber(Protocol):
     """Makes single attempts of checks. `probes` has the implementations."""
 
-    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+    def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
         """Start one attempt on `target`, and return a function that cancels it.
 
         `done` is called once, later, with the result. It is not called if the attempt is cancelled.
@@ -77,7 +77,7 @@ class TaskChecks:
             )
 
         if task.check:
-            check = _Check(task.check, observer)
+            check = _CheckTracker(task.check, observer)
             self._loops.append(_CheckLoop(_read_timing(task.check), clock, prober, check.target, check.on_result))
 
     def pause(self) -> None:
@@ -110,7 +110,7 @@ def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
             return CheckStatusInfo(type=check.type, tcp=CheckStatusInfo.Tcp(None if result is None else bool(result)))
 
 
-class _Check:
+class _CheckTracker:
     """Passes the results of a check to the observer, whenever one differs from the previous one."""
 
     def __init__(self, info: CheckInfo, observer: Observer) -> None:
@@ -205,7 +205,7 @@ class _CheckLoop:
         self._target = target
         self._on_result = heard
 
-        self._give_up: GiveUp | None = None
+        self._give_up: CancelAttempt | None = None
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
         # Attempts that begin before this time are early ones. Minus infinity means that there are none, or no more.

@@ -13,8 +13,8 @@ from urllib.parse import urljoin, urlsplit
 
 from mesosctl.runtime.addresses import format_host_and_port
 from mesosctl.runtime.executor.checks.targets import (
+    CancelAttempt,
     CommandTarget,
-    GiveUp,
     HttpTarget,
     NotTried,
     Result,
@@ -45,16 +45,16 @@ class LoopProber:
         task listens. By default that is this host's loopback address.
         """
         self._run_command = run_command
-        self._failed = failed
+        self._report_problem = failed
         self._host = host
-        self._tries: set[asyncio.Task[None]] = set()
+        self._attempts: set[asyncio.Task[None]] = set()
         """The attempts in progress. They are kept here because asyncio holds only weak references to its tasks."""
 
-    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+    def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
         """Start an attempt that calls `done` with its result, and return a function that cancels it."""
         task = asyncio.get_running_loop().create_task(self._run_attempt(target, done))
-        self._tries.add(task)
-        task.add_done_callback(self._tries.discard)
+        self._attempts.add(task)
+        task.add_done_callback(self._attempts.discard)
         return lambda: _cancel(task)
 
     async def _run_attempt(self, target: Target, done: ResultHandler) -> None:
@@ -69,7 +69,7 @@ class LoopProber:
             if isinstance(target, TcpTarget):
                 done(False, problem)
             else:
-                self._failed(problem)
+                self._report_problem(problem)
                 done(None, problem)
         else:
             done(result)
@@ -112,17 +112,17 @@ class IndirectProber:
         are as for `LoopProber`.
         """
         self._run = run
-        self._failed = failed
+        self._report_problem = failed
         self._unanswered = unanswered
         self._host = host
 
-    def probe(self, target: Target, done: ResultHandler) -> GiveUp:
+    def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
         """Start an attempt that calls `done` with its result, and return a function that cancels it.
 
         That function returns `unanswered` if the attempt was still waiting for the other program, and None otherwise.
         """
         running = asyncio.Event()
-        prober = LoopProber(lambda command: self._run(command, running), self._failed, self._host)
+        prober = LoopProber(lambda command: self._run(command, running), self._report_problem, self._host)
         cancel = prober.probe(target, done)
 
         def give_up() -> NotTried | None:

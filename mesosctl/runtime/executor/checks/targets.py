@@ -62,7 +62,7 @@ class ResultHandler(Protocol):
         """Receive the result of an attempt. `problem` says why the task did not answer, if it did not."""
 
 
-GiveUp = Callable[[], NotTried | None]
+CancelAttempt = Callable[[], NotTried | None]
 """A function that cancels an attempt. It returns a `NotTried` if the attempt had not reached the task yet."""
 
 

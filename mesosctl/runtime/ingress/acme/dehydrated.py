@@ -24,12 +24,12 @@ from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
-RUN_SECONDS = 180
+RUN_TIMEOUT_SECONDS = 180
 _MAX_RUNS = 8
-_LONGEST_REASON = 400
+_MAX_REASON_CHARACTERS = 400
 _VALIDATION_ERRORS = ("connection", "dns", "incorrectResponse", "tls", "unauthorized")
 _LINK = re.compile(r"https://\S{1,2000}")
-_TEMPORARY_FILES = "/tmp"
+_TEMPORARY_PARENT = "/tmp"
 """The parent of the temporary folders.
 
 HAProxy's user must be able to enter every folder on the way to them. dehydrated calls `mktemp`, and the Rust version of
@@ -65,10 +65,10 @@ def _shorten_reason(reason: str) -> str:
     has followed the link in the error message.
     """
     for link in _LINK.finditer(reason):
-        if link.end() > _LONGEST_REASON:
-            beginning = reason[: min(link.start(), _LONGEST_REASON)]
+        if link.end() > _MAX_REASON_CHARACTERS:
+            beginning = reason[: min(link.start(), _MAX_REASON_CHARACTERS)]
             return f"{beginning.rstrip()} {link[0]}".lstrip()
-    return reason[:_LONGEST_REASON]
+    return reason[:_MAX_REASON_CHARACTERS]
 
 
 class Dehydrated:
@@ -132,7 +132,7 @@ def _create_order_folder() -> Iterator[Path]:
 
     Its parent stays root's, so that the user cannot replace the folder with a link.
     """
-    with tempfile.TemporaryDirectory(prefix="mesos-ingress-", dir=_TEMPORARY_FILES) as outer:
+    with tempfile.TemporaryDirectory(prefix="mesos-ingress-", dir=_TEMPORARY_PARENT) as outer:
         folder = Path(outer, "order")
         folder.mkdir(mode=0o700)
         folder.parent.chmod(0o711)
@@ -185,10 +185,10 @@ async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSetti
         )
 
         try:
-            async with asyncio.timeout(RUN_SECONDS):
+            async with asyncio.timeout(RUN_TIMEOUT_SECONDS):
                 output, error_output = (text.decode(errors="replace") for text in await process.communicate())
         except TimeoutError:
-            raise OrderError("unreachable", f"the ACME server did not finish within {RUN_SECONDS} s") from None
+            raise OrderError("unreachable", f"the ACME server did not finish within {RUN_TIMEOUT_SECONDS} s") from None
         finally:
             if process.returncode is None:
                 with contextlib.suppress(ProcessLookupError):

@@ -27,9 +27,9 @@ log = logging.getLogger(__name__)
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 _PARALLEL_ORDERS = 4
-_LONGEST_WAIT = 7 * DAY
+_MAX_WAIT_SECONDS = 7 * DAY
 """The longest wait before a retry. It is also how long the record of a name that is no longer served is kept."""
-_LONGEST_REPORTED = 400
+_MAX_REPORTED_CHARACTERS = 400
 _replace = msgspec.structs.replace
 
 
@@ -142,7 +142,7 @@ class CertificateRenewal:
         for name in unused_names:
             # The record is kept for a while in case the app comes back. The app then gets its certificate again, and a
             # failed order does not skip its delay.
-            if max(self._records[name].until, self._records[name].retry_at) + _LONGEST_WAIT < now:
+            if max(self._records[name].until, self._records[name].retry_at) + _MAX_WAIT_SECONDS < now:
                 del self._records[name]
                 with contextlib.suppress(OSError):
                     (self._folder / f"{name}.json").unlink()
@@ -175,7 +175,7 @@ class CertificateRenewal:
     def list_failures(self) -> dict[str, str]:
         """Return the reason of each failed order by host name, shortened for the report to Marathon."""
         records = {name: self._get_record(name) for name in self._names}
-        return {name: record.reason[:_LONGEST_REPORTED] for name, record in records.items() if record.failure}
+        return {name: record.reason[:_MAX_REPORTED_CHARACTERS] for name, record in records.items() if record.failure}
 
     def _get_record(self, name: str) -> CertificateRecord:
         return self._records.get(name) or CertificateRecord()
@@ -190,7 +190,7 @@ class CertificateRenewal:
                 self._records[name] = _replace(record, attempts=0, retry_at=0, failure="", reason="")
             return False
         # A remaining wait of more than the maximum can only mean that the clock was set back, so it is ignored.
-        is_waiting = 0 < record.retry_at - now <= _LONGEST_WAIT
+        is_waiting = 0 < record.retry_at - now <= _MAX_WAIT_SECONDS
         return not is_waiting or record.attempted_with != digest
 
     async def _obtain_certificate(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> None:
@@ -232,7 +232,7 @@ class CertificateRenewal:
 
     def _record_failure(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
-        wait_seconds = min(max(backoff(record.attempts), error.retry_after), _LONGEST_WAIT)
+        wait_seconds = min(max(backoff(record.attempts), error.retry_after), _MAX_WAIT_SECONDS)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
         # `retry_now` may have cleared the digest while the order was running.
         record = _replace(record, attempted_with=self._records[name].attempted_with)

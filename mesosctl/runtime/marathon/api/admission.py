@@ -67,7 +67,7 @@ from mesosctl.shared.marathon_model.validation_limits import change_excess, tree
 
 _Check = Callable[[], None]
 """A check that has not run yet. Calling it raises ModelError if the change must be refused."""
-_PLANNER = futures.ThreadPoolExecutor(1, "admission")
+_PLANNING_THREAD = futures.ThreadPoolExecutor(1, "admission")
 
 
 class Deployed(NamedTuple):
@@ -383,7 +383,7 @@ async def _prepare_in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     changes. A running loop would compete with the thread for the GIL, and would come back to this request only after
     all its other work.
     """
-    future = _PLANNER.submit(prepare)
+    future = _PLANNING_THREAD.submit(prepare)
     futures.wait([future], TURN_SECONDS)
     return future.result() if future.done() else await asyncio.wrap_future(future)
 

@@ -15,15 +15,15 @@ from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.symptoms import describe_unserved, find_unserved_url
 from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
-from mesosctl.shared.marathon_model.answers.release import CRASHES
+from mesosctl.shared.marathon_model.answers.release import CRASHES_UNTIL_FAILURE
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
 
-SHOWN_SECONDS = 60
+MIN_REPORTED_SECONDS = 60
 """A failed or missed run is reported at least this long, so that a quick success cannot hide it between two scrapes."""
 STALLED_SECONDS = 900
 """A deployment without a ready instance after this long is reported as stuck, whatever it waits for."""
-_LONGEST_REASON = 200
+_MAX_REASON_CHARACTERS = 200
 
 _HELP_TEXTS = {
     "instances.missing": "Instances that an app or a pod lacks outside a deployment",
@@ -59,8 +59,8 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     if failing and diagnosis.status == AppStatus.FAILING:
         cause = f"tasks fail: {failing.ending}"  # such as "exit status 1"
 
-    # `CRASHES` is the number of consecutive crashes that counts as a crash loop.
-    if failing and failing.in_a_row >= CRASHES:
+    # `CRASHES_UNTIL_FAILURE` is the number of consecutive crashes that counts as a crash loop.
+    if failing and failing.in_a_row >= CRASHES_UNTIL_FAILURE:
         yield AlertCondition("crash.looping", failing.ending)
 
     if progress:
@@ -108,7 +108,7 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
         last_missed = state.missed[0]  # The newest comes first.
         launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
         # A later run clears the alert, but only `MIN_REPORTED_SECONDS` after its launch.
-        if not any(last_missed.planned_at < launched_at <= now - SHOWN_SECONDS for launched_at in launch_times):
+        if not any(last_missed.planned_at < launched_at <= now - MIN_REPORTED_SECONDS for launched_at in launch_times):
             yield AlertCondition("job.missing", last_missed.reason)
 
 
@@ -119,12 +119,12 @@ def _find_failing_run(state: JobState, now: float) -> Run | None:
     policy ON_FAILURE a run may never finish, so an active run whose tasks keep failing counts too.
     """
     for run in state.active:
-        if sum(task.ended for task in run.tasks) >= CRASHES:
+        if sum(task.ended for task in run.tasks) >= CRASHES_UNTIL_FAILURE:
             return run
 
     for index, run in enumerate(state.finished):
         is_latest = index == 0
-        is_recent = 0 <= now - (run.finished_at or 0) < SHOWN_SECONDS
+        is_recent = 0 <= now - (run.finished_at or 0) < MIN_REPORTED_SECONDS
         if not run.succeeded and (is_latest or is_recent):
             return run
     return None
@@ -136,7 +136,7 @@ def add_conditions(exposition: Exposition, conditions: Iterator[AlertCondition],
     `exposition` collects the samples of one scrape.
     """
     for metric, reason, value in conditions:
-        reason_label = {"reason": " ".join(reason[:_LONGEST_REASON].split())} if reason else {}
+        reason_label = {"reason": " ".join(reason[:_MAX_REASON_CHARACTERS].split())} if reason else {}
         exposition.add(
             f"service.mesosphere.marathon.{metric}", value, "gauge", _HELP_TEXTS[metric], labels | reason_label
         )

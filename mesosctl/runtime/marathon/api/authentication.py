@@ -14,11 +14,11 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.credentials import read_logins
 from mesosctl.runtime.http.logins import Logins, login_of
 
-CLIENT = "X-Marathon-Client"
+CLIENT_HEADER = "X-Marathon-Client"
 """The header with the client's signed address. `X-Forwarded-For` cannot be trusted, since any client can write it."""
 _SIGNED_ADDRESS = web.RequestKey("voucher", str)
 
@@ -44,14 +44,14 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
         login = login_of(request)
         keys = (login.hashes or passwords[login.name]) if login else ("",)
 
-        claim = request.headers.get(CLIENT, "")  # "ADDRESS SIGNATURE"
+        claim = request.headers.get(CLIENT_HEADER, "")  # "ADDRESS SIGNATURE"
         address = claim.rpartition(" ")[0]
         has_valid_signature = (
             claim.isascii() and claim and any(hmac.compare_digest(claim, _sign_address(address, key)) for key in keys)
         )
         if has_valid_signature:
             # Put the real client's address into the audit log, and not that of the forwarding Marathon.
-            describe(request, address=address)
+            amend_audit_entry(request, address=address)
         else:
             address = request.remote or ""
 

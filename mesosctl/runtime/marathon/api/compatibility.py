@@ -14,9 +14,9 @@ from aiohttp import hdrs, web
 
 log = logging.getLogger(__name__)
 
-WARNINGS = web.RequestKey("unknown_fields", list)
+UNKNOWN_FIELDS_KEY = web.RequestKey("unknown_fields", list)
 """The key under which a request stores the paths of the unknown fields in its body."""
-_LIMITS = re.compile(rb',"resourceLimits":\{"(?:cpus|mem)":[^{}]*\}')
+_RESOURCE_LIMITS = re.compile(rb',"resourceLimits":\{"(?:cpus|mem)":[^{}]*\}')
 """Matches the field `resourceLimits` in encoded JSON. It cannot match inside a string, where quotes are escaped."""
 
 
@@ -25,7 +25,7 @@ async def warn_of_unknown_fields(request: web.Request, response: web.StreamRespo
 
     aiohttp calls this just before it sends a response (`on_response_prepare`).
     """
-    for path in request.get(WARNINGS, ()):
+    for path in request.get(UNKNOWN_FIELDS_KEY, ()):
         text = f"unknown field {quote(path[:200], safe='[]')} is ignored"
         log.warning("%s %s: %s", request.method, request.rel_url.raw_path, text)
         response.headers.add(hdrs.WARNING, f'299 - "{text}"')
@@ -44,4 +44,4 @@ def adapt_json_for_client(request: web.Request, json: bytes) -> bytes:
     )
     if not is_marathon_python or request.path.startswith("/v2/pods") or "resourceLimits" in request.query_string:
         return json
-    return _LIMITS.sub(b"", json)
+    return _RESOURCE_LIMITS.sub(b"", json)

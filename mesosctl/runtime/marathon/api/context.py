@@ -24,7 +24,7 @@ from mesosctl.runtime.http.long_bodies import Parts
 from mesosctl.runtime.http.pieces import SharedResponses, json_parts
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon import options
-from mesosctl.runtime.marathon.api.compatibility import WARNINGS, adapt_json_for_client
+from mesosctl.runtime.marathon.api.compatibility import UNKNOWN_FIELDS_KEY, adapt_json_for_client
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.api.traffic import Traffic
@@ -47,15 +47,15 @@ from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.validation_limits import request_excess
 
 T = TypeVar("T")
-LIMITS = web.AppKey("limits", ServerLimits)
+LIMITS_KEY = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
-_LONG_BYTES = 2**14
+_LARGE_BODY_BYTES = 2**14
 """From this size of its body on, a request is processed in another thread.
 
 It is about a hundred apps, or 15 ms of validation.
 """
 _MAX_DIGITS = 18
-_MOST_WARNINGS = 10
+_MAX_WARNINGS = 10
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder().decode
 
@@ -115,7 +115,7 @@ async def read_json_body(request: web.Request) -> Any:
     """
 
     def decode_within_limits(content: bytes) -> Any:
-        if violations := request_excess(content, request.config_dict[LIMITS]):
+        if violations := request_excess(content, request.config_dict[LIMITS_KEY]):
             raise ValidationError(*violations)
         with pause_garbage_collection():
             return _decode(content)
@@ -138,13 +138,13 @@ async def read_definition(request: web.Request, kind: Kind) -> Any:
     documents = raw if isinstance(raw, list) else [raw]
     # This generator is lazy, so the search runs in the thread, and stops at the limit.
     unknown = (field.path for document in documents for field in find_unknown_fields(kind, document))
-    request[WARNINGS] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
+    request[UNKNOWN_FIELDS_KEY] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MAX_WARNINGS)))
     return raw
 
 
 async def run_in_thread_if_large(request: web.Request, work: Callable[[], T]) -> T:
     """Return the result of `work`. It is computed in another thread if the request's body is large."""
-    return await read_body(request, lambda _: work(), _LONG_BYTES)
+    return await read_body(request, lambda _: work(), _LARGE_BODY_BYTES)
 
 
 def get_caller_name(request: web.Request) -> str | None:

@@ -18,15 +18,15 @@ from mesosctl.runtime.marathon.api.logging import PATH as LOGGING
 
 MAX_BODY_BYTES = 16 * 2**20
 """The largest request body that is accepted. It is about the size of a group with ten thousand apps."""
-_API = ("/v0/", "/v1/", "/v2/")
+_API_PREFIXES = ("/v0/", "/v1/", "/v2/")
 _JSON = "application/json"
 _PLAIN = "text/plain"
 _IDENTITY = "identity"
-_TASKS = "/tasks"
+_TASKS_SUFFIX = "/tasks"
 """Paths with this ending are also available as a plain-text table."""
 _UNCACHED = {hdrs.CACHE_CONTROL: "no-cache, no-store, must-revalidate", hdrs.PRAGMA: "no-cache", hdrs.EXPIRES: "0"}
 _METHODS = "GET, HEAD, OPTIONS, POST, PUT, PATCH, DELETE"
-_DAY_SECONDS = "86400"
+_PREFLIGHT_MAX_AGE_SECONDS = "86400"
 
 
 @web.middleware
@@ -36,7 +36,7 @@ async def require_json(request: web.Request, handler: Handler) -> web.StreamResp
     This applies to the versioned API and to `/logging`, but not to the event stream. It is not meant to stop requests
     from pages of other sites, which are refused earlier (`mesosctl.runtime.http.browsers`).
     """
-    if route_path(request).startswith((*_API, LOGGING)) and route_path(request) != EVENTS:
+    if route_path(request).startswith((*_API_PREFIXES, LOGGING)) and route_path(request) != EVENTS:
         if request.body_exists and not _has_json_body(request):
             raise ApiError(415, "Unsupported Media Type", details="Send Content-Type: application/json, uncompressed")
         if not _accepts_our_formats(request):
@@ -59,7 +59,7 @@ async def forbid_caching(request: web.Request, response: web.StreamResponse) -> 
 
     aiohttp calls this just before it sends a response.
     """
-    if route_path(request).startswith(_API):
+    if route_path(request).startswith(_API_PREFIXES):
         for name, value in _UNCACHED.items():
             response.headers.setdefault(name, value)
 
@@ -80,7 +80,10 @@ class Origins:
             if request.method != "OPTIONS" or not self._allows(request):
                 return await handler(request)
 
-            headers = {hdrs.ACCESS_CONTROL_ALLOW_METHODS: _METHODS, hdrs.ACCESS_CONTROL_MAX_AGE: _DAY_SECONDS}
+            headers = {
+                hdrs.ACCESS_CONTROL_ALLOW_METHODS: _METHODS,
+                hdrs.ACCESS_CONTROL_MAX_AGE: _PREFLIGHT_MAX_AGE_SECONDS,
+            }
             if requested_headers := request.headers.get(hdrs.ACCESS_CONTROL_REQUEST_HEADERS):
                 headers[hdrs.ACCESS_CONTROL_ALLOW_HEADERS] = requested_headers
             return web.Response(headers=headers)
@@ -119,7 +122,7 @@ def _list_accepted_types(request: web.Request) -> list[str]:
 
 def _accepts_our_formats(request: web.Request) -> bool:
     """Return whether the client accepts JSON, or accepts plain text and asks for a list of tasks."""
-    has_text_form = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS)
+    has_text_form = request.method in ("GET", "HEAD") and request.path.rstrip("/").endswith(_TASKS_SUFFIX)
     for media_type in _list_accepted_types(request):
         if media_type in ("", "*/*", "application/*") or _is_json(media_type):
             return True

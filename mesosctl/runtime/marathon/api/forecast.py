@@ -33,7 +33,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.resources import Resources
 from mesosctl.shared.marathon_model import RunSpec
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
-from mesosctl.shared.marathon_model.stated_strategy import states_strategy
+from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 
 _TIMEOUT = aiohttp.ClientTimeout(total=3)
 _Agent = Response.GetAgents.Agent
@@ -129,7 +129,7 @@ def _check_room_beside_old_instances(
     """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
     minimum_serving, _ = compute_upgrade_limits(DesiredState(spec, spec.instances))
     # Unless the definition explicitly sets an upgrade strategy, an old instance may also stop if another one serves.
-    may_stop_old_first = len(running) > minimum_serving or (len(running) > 1 and not states_strategy(spec))
+    may_stop_old_first = len(running) > minimum_serving or (len(running) > 1 and not has_explicit_strategy(spec))
     if may_stop_old_first:
         return
 
@@ -140,6 +140,8 @@ def _check_room_beside_old_instances(
 
     needed_before_first_stop = min(spec.instances, minimum_serving - len(running) + 1)
     if not room.suffices(needed_before_first_stop) and room.suffices(spec.instances, without=running):
-        reason = "its upgrade strategy forbids that" if states_strategy(spec) else "no other would serve meanwhile"
+        reason = (
+            "its upgrade strategy forbids that" if has_explicit_strategy(spec) else "no other would serve meanwhile"
+        )
         message = f"the release will fail: a new instance fits only after an old one has stopped, and {reason}"
         yield Finding(Code.NO_ROOM, spec.id, "/", message, STOP_OLD_FIRST)

@@ -14,7 +14,7 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
@@ -109,7 +109,7 @@ class Groups:
         admission = TreeAdmission(self._context, request)
         edit = Edit("group", self._resolve_group_id(raw, id), raw)
         if read_query_flag(request, "dryRun"):
-            describe(request, changes=False)  # A dry run is no change for the audit log.
+            amend_audit_entry(request, changes=False)  # A dry run is no change for the audit log.
             planned = await admission.plan(edit)
             return make_json_response(request, {"steps": render_steps(planned.steps)})
 

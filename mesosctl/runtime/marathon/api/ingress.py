@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import get_non_admin_login
@@ -35,7 +35,7 @@ _RECHECK_SECONDS = 0.5
 
 A task that becomes ready causes no event, yet it must get traffic within a second.
 """
-_PAUSE_SECONDS = 0.05
+_MIN_PAUSE_SECONDS = 0.05
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
 )
@@ -75,7 +75,7 @@ class IngressRoutes:
                     return make_json_response(request, {"digest": after})
 
                 # A large cluster has many events, so pause in proportion to the time that building the response took.
-                pause = max(_PAUSE_SECONDS, 4 * (time.monotonic() - began))
+                pause = max(_MIN_PAUSE_SECONDS, 4 * (time.monotonic() - began))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS):
                         await subscription.next()
@@ -86,7 +86,7 @@ class IngressRoutes:
     async def report(self, request: web.Request) -> web.Response:
         """Receive an ingress host's report of what it serves. Only an admin may report for another host."""
         # A report comes every few seconds, so the audit log does not treat it as a change.
-        describe(request, changes=False)
+        amend_audit_entry(request, changes=False)
         try:
             report = msgspec.convert(await read_json_body(request), IngressReport)
         except msgspec.ValidationError as error:

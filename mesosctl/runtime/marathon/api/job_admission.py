@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model.job_admission import admit_job, admit_schedu
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more
 
-_SCHEDULE = "/schedules(0)"
+_SCHEDULE_PATH = "/schedules(0)"
 """The path of a job's only schedule in its definition, as error messages give it."""
 
 
@@ -38,9 +38,9 @@ class JobAdmission:
     def __init__(self, context: Context, request: web.Request) -> None:
         self._context = context
         self._request = request
-        self._rehearsed: dict[str, JobSpec] = {}
+        self._dry_run_jobs: dict[str, JobSpec] = {}
         """The jobs that a dry run would have stored so far, by id."""
-        self._count: int | None = None
+        self._dry_run_job_count: int | None = None
         """The total number of jobs that would exist after the dry run so far. It is None until the dry run adds a
         job.
         """
@@ -62,7 +62,7 @@ class JobAdmission:
             require_own(self._request, [job_path(job_id)])  # The caller must be allowed to change this id.
 
         job = admit_job(raw, self._context.setup, old)
-        job = replace(job, schedules=tuple(_normalize_schedule(schedule, _SCHEDULE) for schedule in job.schedules))
+        job = replace(job, schedules=tuple(_normalize_schedule(schedule, _SCHEDULE_PATH) for schedule in job.schedules))
         if job.id != job_id:
             raise ValidationError(Violation("/id", f"must be {job_id}, as in the path"))
         if old and keeps_schedule:
@@ -92,11 +92,11 @@ class JobAdmission:
         old = self._find_current_job(job.id)
         review.compare_job(old, job)
         if old is None:
-            self._count = (self._count or len(self._context.marathon.jobs.jobs)) + 1
-        self._rehearsed[job.id] = job
+            self._dry_run_job_count = (self._dry_run_job_count or len(self._context.marathon.jobs.jobs)) + 1
+        self._dry_run_jobs[job.id] = job
 
         for schedule in job.schedules:
-            for warning in cron.find_warnings(schedule, time.time(), _SCHEDULE):
+            for warning in cron.find_warnings(schedule, time.time(), _SCHEDULE_PATH):
                 review.warnings.append(Finding(warning.code, job.id, warning.path, warning.message, warning.fix))
 
     def _find_current_job(self, id: str) -> JobSpec | None:
@@ -104,7 +104,7 @@ class JobAdmission:
 
         A job from earlier in the dry run takes precedence over the stored job.
         """
-        return self._rehearsed.get(id) or self._context.marathon.jobs.get(id)
+        return self._dry_run_jobs.get(id) or self._context.marathon.jobs.get(id)
 
     def _check_task(self, old: JobSpec | None, job: JobSpec) -> None:
         """Raise ModelError unless the caller may run the job's task, and its secrets are available."""
@@ -118,9 +118,9 @@ class JobAdmission:
         The limit on the number of jobs also counts the jobs that a dry run has added.
         """
         self._context.marathon.jobs.check(job)
-        if old is None and self._count:
+        if old is None and self._dry_run_job_count:
             limits = self._context.setup.limits
-            if violations := check_room_for_one_more(field_table.TOTAL_JOBS, self._count, limits):
+            if violations := check_room_for_one_more(field_table.TOTAL_JOBS, self._dry_run_job_count, limits):
                 raise ValidationError(*violations)
         return job
 

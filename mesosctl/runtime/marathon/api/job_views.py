@@ -29,7 +29,7 @@ from mesosctl.shared.marathon_model.answers.jobs import (
 )
 from mesosctl.shared.marathon_model.job import JobSpec, job_json
 
-_METRIC = "service.mesosphere.marathon.job"
+_METRIC_PREFIX = "service.mesosphere.marathon.job"
 
 
 def render_job(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStatus:
@@ -121,7 +121,7 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
             ("last.run.failed", int(last_failed), "gauge", "Whether the run that ended last has failed"),
             ("last.success.seconds", state.last(succeeded=True) or 0, "gauge", "Time of the last success, or 0"),
         ):
-            exposition.add(f"{_METRIC}.{name}", value, kind, help_text, {"id": id})
+            exposition.add(f"{_METRIC_PREFIX}.{name}", value, kind, help_text, {"id": id})
 
 
 def _derive_run_state(run: Run) -> RunState:

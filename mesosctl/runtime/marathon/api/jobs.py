@@ -23,14 +23,14 @@ from mesosctl.runtime.marathon.api.context import (
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission, read_schedule
 from mesosctl.runtime.marathon.api.job_views import render_job, render_run, render_schedules
-from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
+from mesosctl.runtime.marathon.core.job_runner import MAX_ACTIVE_RUNS, JobRunner, TooManyRunsError
 from mesosctl.runtime.marathon.core.job_structs import Run
 from mesosctl.shared.marathon_model import ValidationError, Violation
 from mesosctl.shared.marathon_model.edits import Presence
 from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, job_json
 
-_JOB = "/v1/jobs/{job}"
-_WITH_SCHEDULES = "/v0/scheduled-jobs"
+_JOB_PATH = "/v1/jobs/{job}"
+_SCHEDULED_JOBS_PATH = "/v0/scheduled-jobs"
 
 
 class Jobs:
@@ -48,20 +48,20 @@ class Jobs:
         return [
             web.get("/v1/jobs", self.jobs),
             web.post("/v1/jobs", self.create),
-            web.get(_JOB, self.job),
-            web.put(_JOB, self.update),
-            web.delete(_JOB, self.delete),
-            web.get(_JOB + "/schedules", self.schedules),
-            web.post(_JOB + "/schedules", self.create_schedule),
-            web.get(_JOB + "/schedules/{name}", self.schedule),
-            web.put(_JOB + "/schedules/{name}", self.update_schedule),
-            web.delete(_JOB + "/schedules/{name}", self.delete_schedule),
-            web.get(_JOB + "/runs", self.runs),
-            web.post(_JOB + "/runs", self.start),
-            web.get(_JOB + "/runs/{name}", self.run),
-            web.post(_JOB + "/runs/{name}/actions/stop", self.stop),
-            web.post(_WITH_SCHEDULES, self.create),
-            web.put(_WITH_SCHEDULES + "/{job}", self.update),
+            web.get(_JOB_PATH, self.job),
+            web.put(_JOB_PATH, self.update),
+            web.delete(_JOB_PATH, self.delete),
+            web.get(_JOB_PATH + "/schedules", self.schedules),
+            web.post(_JOB_PATH + "/schedules", self.create_schedule),
+            web.get(_JOB_PATH + "/schedules/{name}", self.schedule),
+            web.put(_JOB_PATH + "/schedules/{name}", self.update_schedule),
+            web.delete(_JOB_PATH + "/schedules/{name}", self.delete_schedule),
+            web.get(_JOB_PATH + "/runs", self.runs),
+            web.post(_JOB_PATH + "/runs", self.start),
+            web.get(_JOB_PATH + "/runs/{name}", self.run),
+            web.post(_JOB_PATH + "/runs/{name}/actions/stop", self.stop),
+            web.post(_SCHEDULED_JOBS_PATH, self.create),
+            web.put(_SCHEDULED_JOBS_PATH + "/{job}", self.update),
             web.get("/v1/queue", self.queue),
         ]
 
@@ -88,7 +88,7 @@ class Jobs:
         """
         raw = await read_json_body(request)
         has_schedules = isinstance(raw, dict) and raw.get("schedules") is not None
-        keeps_schedule = not has_schedules and not request.path.startswith(_WITH_SCHEDULES)
+        keeps_schedule = not has_schedules and not request.path.startswith(_SCHEDULED_JOBS_PATH)
 
         id = request.match_info["job"]
         job = JobAdmission(self._context, request).check_job(
@@ -150,7 +150,7 @@ class Jobs:
         try:
             run = self._runner.run(id, suffix)
         except TooManyRunsError:
-            raise ApiError(409, f"Job '{id}' already has {MOST_ACTIVE_RUNS} active runs") from None
+            raise ApiError(409, f"Job '{id}' already has {MAX_ACTIVE_RUNS} active runs") from None
         return await self._respond_when_stored(request, render_run(self._runner, id, run), 201)
 
     async def stop(self, request: web.Request) -> web.Response:
@@ -183,7 +183,7 @@ class Jobs:
             return make_json_response(request, job_json(job))
 
         self._runner.put(job)
-        embed = ["schedules"] if job.schedules or request.path.startswith(_WITH_SCHEDULES) else []
+        embed = ["schedules"] if job.schedules or request.path.startswith(_SCHEDULED_JOBS_PATH) else []
         return await self._respond_when_stored(request, render_job(self._runner, job, embed), status)
 
     async def _save_schedule(

@@ -28,7 +28,7 @@ _LEVELS = {
     "error": logging.ERROR,
     "off": logging.CRITICAL + 1,
 }
-_NAMES = {level: name.upper() for name, level in _LEVELS.items()} | {logging.CRITICAL: "ERROR"}
+_LEVEL_NAMES = {level: name.upper() for name, level in _LEVELS.items()} | {logging.CRITICAL: "ERROR"}
 log = logging.getLogger(__name__)
 
 
@@ -75,5 +75,5 @@ def _get_logger(name: str) -> logging.Logger:
 
 def _describe_level(logger: logging.Logger) -> str:
     """Return the name of the logger's effective level, with a note if it is inherited from a parent logger."""
-    name = _NAMES.get(logger.getEffectiveLevel(), logging.getLevelName(logger.getEffectiveLevel()))
+    name = _LEVEL_NAMES.get(logger.getEffectiveLevel(), logging.getLevelName(logger.getEffectiveLevel()))
     return name if logger.level else f"{name} (inherited)"

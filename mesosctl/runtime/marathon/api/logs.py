@@ -30,9 +30,9 @@ FILES = ("stdout", "stderr")
 MAX_BYTES = 2**20
 """The most bytes of a file that one response contains."""
 _DEFAULT_BYTES = 2**16
-_JOB = "/job:"
+_JOB_PREFIX = "/job:"
 """The prefix that marks `?id=` as the id of a job. No app's id can begin like this."""
-_LINE_BYTES = 512
+_ESTIMATED_LINE_BYTES = 512
 """The estimated length of a line, which determines the size of the first read for a tail."""
 
 
@@ -44,7 +44,7 @@ class Logs:
         return [web.get("/v2/logs", self.read), web.get("/v2/logs/sources", self.sources)]
 
     async def sources(self, request: web.Request) -> web.Response:
-        sources = _list_sources(self._context.marathon, _read_app_id(request))
+        sources = _list_sources(self._context.marathon, _read_id_parameter(request))
         return make_json_response(
             request, {"sources": [_render_source(source, ended) for source, ended in sources.items()]}
         )
@@ -114,7 +114,7 @@ class Logs:
         return make_json_response(request, _render_source(source, ended) | excerpt)
 
 
-def _read_app_id(request: web.Request) -> str:
+def _read_id_parameter(request: web.Request) -> str:
     """Return the absolute id of the app, pod or job in `?id=`."""
     if not request.query.get("id"):
         raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
@@ -126,8 +126,8 @@ def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
 
     The current tasks come first, followed by the ended ones, newest first.
     """
-    if app_id.startswith(_JOB):
-        job = require_job(marathon.jobs, app_id.removeprefix(_JOB))
+    if app_id.startswith(_JOB_PREFIX):
+        job = require_job(marathon.jobs, app_id.removeprefix(_JOB_PREFIX))
         return list_log_sources(marathon.jobs.state(job.id))
     if app_id not in marathon.specs and app_id not in marathon.history.ids():
         raise make_unknown_app_error(app_id)
@@ -155,7 +155,7 @@ def _select_source(marathon: Marathon, request: web.Request) -> tuple[TaskPlace,
 
     `?instance=` may also be the id of a task. Raise a 404 error if nothing matches.
     """
-    app_id = _read_app_id(request)
+    app_id = _read_id_parameter(request)
     instance = request.query.get("instance")
     container = request.query.get("container")
     for source, ended in _list_sources(marathon, app_id).items():
@@ -182,7 +182,7 @@ async def _read_tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
     """Return the last lines of a file, but no more than `max_bytes`."""
     earliest = max(0, file.size - max_bytes)
     start = file.size
-    step = _LINE_BYTES * lines
+    step = _ESTIMATED_LINE_BYTES * lines
     data = b""
 
     # Read backwards from the end, in growing steps, until there are enough lines. A newline in the last byte is not

@@ -49,8 +49,8 @@ It is shorter than the timeout of a Marathon that forwards the request to the le
 """
 _RECHECK_SECONDS = 1.0
 """How often the table is recomputed during a deployment, because a task that becomes ready causes no event."""
-_PAUSE_SECONDS = 0.05
-_MOST_REMOVED = 10_000
+_MIN_PAUSE_SECONDS = 0.05
+_MAX_REMOVED_APPS = 10_000
 """How many removed apps the table remembers before it starts afresh (with a new epoch, see `NameTable`)."""
 _EVENTS = frozenset(
     {"instance_changed_event", "instance_health_changed_event", "health_status_changed_event", "deployment_info"}
@@ -84,7 +84,7 @@ class NameTable:
 
         `header` holds the fields of a response other than the apps, such as the addresses of the leaders.
         """
-        if len(self._apps) > len(apps) + _MOST_REMOVED:
+        if len(self._apps) > len(apps) + _MAX_REMOVED_APPS:
             # Forget the removed apps, so that the table does not grow forever. The altered header makes sure that this
             # counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
@@ -141,7 +141,7 @@ class NameRoutes:
         self._table = NameTable()
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
-        self._lost: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
+        self._lost_names_cache: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
         """The root group at the last computation, and the names that each app then did not get because of conflicts."""
 
     def routes(self) -> list[web.RouteDef]:
@@ -188,7 +188,7 @@ class NameRoutes:
                         await subscription.next()
             finally:
                 context.bus.unsubscribe(subscription)
-            await asyncio.sleep(max(_PAUSE_SECONDS, 4 * took))
+            await asyncio.sleep(max(_MIN_PAUSE_SECONDS, 4 * took))
 
     def _refresh_table(self) -> None:
         """Recompute the table, and wake up the waiting requests if it has changed."""
@@ -211,10 +211,10 @@ class NameRoutes:
     def compute_app_names(self, only: str | None = None) -> dict[str, NamedApp]:
         """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
         marathon = self._context.marathon
-        cached_root, lost_names = self._lost
+        cached_root, lost_names = self._lost_names_cache
         if cached_root is not marathon.root:
             lost_names = find_lost_names(marathon.specs.values())
-            self._lost = (marathon.root, lost_names)
+            self._lost_names_cache = (marathon.root, lost_names)
 
         specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
         return {spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {})) for spec in specs}

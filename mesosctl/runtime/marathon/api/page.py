@@ -13,7 +13,7 @@ from aiohttp import web
 from mesosctl.runtime.pages import page_routes
 
 PATH = "/ui"
-CONSOLE = "/api-console"
+CONSOLE_PATH = "/api-console"
 
 
 def routes() -> list[web.RouteDef]:
@@ -22,9 +22,9 @@ def routes() -> list[web.RouteDef]:
         *page_routes("marathon", PATH),
         *(
             web.get(path, _make_redirect_handler("api-console/"))
-            for path in ("/help", CONSOLE, f"{CONSOLE}/index.html")
+            for path in ("/help", CONSOLE_PATH, f"{CONSOLE_PATH}/index.html")
         ),
-        *page_routes("api", CONSOLE),
+        *page_routes("api", CONSOLE_PATH),
     ]
 
 

@@ -71,7 +71,7 @@ class _PatternDispatcher:
         self._exists = exists
         self._path = path
         self._patterns = patterns
-        self._first = first
+        self._id_parameter = first
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
         match, handlers = self._match_request(request)
@@ -90,7 +90,7 @@ class _PatternDispatcher:
             return None
 
         name = self._format_route_name(method, match.re.pattern)
-        parameters = {self._first: match[1]} if match.groups() else {}
+        parameters = {self._id_parameter: match[1]} if match.groups() else {}
         return Route(name, parameters)
 
     def _match_request(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
@@ -124,7 +124,7 @@ class _PatternDispatcher:
         """Turn a pattern into the name of its route, by replacing each captured group with a placeholder."""
         pattern = pattern.replace("/?", "")
         # The first group, the id, includes its leading slash, so the slash is put back before the placeholder.
-        with_id_placeholder = re.sub(r"\(.*?\)", f"/{{{self._first}}}", pattern, count=1)
+        with_id_placeholder = re.sub(r"\(.*?\)", f"/{{{self._id_parameter}}}", pattern, count=1)
         rest = re.sub(r"\(.*?\)", "{name}", with_id_placeholder)
         return f"{method} {self._path}{rest.rstrip('/')}"
 

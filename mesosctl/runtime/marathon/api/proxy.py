@@ -22,7 +22,7 @@ from yarl import URL
 from mesosctl.runtime.http.audit import skip_audit
 from mesosctl.runtime.http.browsers import FORWARDED_HOST
 from mesosctl.runtime.http.routing import route_path
-from mesosctl.runtime.marathon.api.authentication import CLIENT, get_signed_client_address
+from mesosctl.runtime.marathon.api.authentication import CLIENT_HEADER, get_signed_client_address
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.events import PATH as EVENTS
 from mesosctl.runtime.marathon.leader import MarathonLeadership
@@ -31,8 +31,8 @@ from mesosctl.runtime.tls_choice import TlsChoice, choose_scheme
 
 log = logging.getLogger(__name__)
 
-LEADER = "X-Marathon-Leader"
-VIA = "X-Marathon-Via"
+LEADER_HEADER = "X-Marathon-Leader"
+VIA_HEADER = "X-Marathon-Via"
 _FORWARDED_FOR = "X-Forwarded-For"
 _LOCAL_PATHS = ("/ping", "/metrics", "/logging", "/v2/plugins", "/v2/schemas", "/ui", "/help", "/api-console")
 _HOP_BY_HOP_HEADERS = frozenset(
@@ -72,7 +72,7 @@ class Proxy:
         self._scheme = scheme
         self._via = f"1.1 {leadership.own}"
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout, sock_read=read_timeout)
-        self._is_mixed = tls is not None and tls.downgrades
+        self._is_tls_optional = tls is not None and tls.downgrades
         """Whether TLS is optional, so that the leader's scheme may differ from this Marathon's."""
         self._tls = TlsChoice(tls)
         self._negotiated_tls: tuple[str, Client | None] | None = None
@@ -115,7 +115,7 @@ class Proxy:
                 if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
-                        response.headers[LEADER] = f"{self._scheme}://{leadership.own}"
+                        response.headers[LEADER_HEADER] = f"{self._scheme}://{leadership.own}"
                     return response
 
                 leader = leadership.leader or ""
@@ -170,18 +170,18 @@ class Proxy:
         Raise _LeaderAbsentError if no connection can be made, and ApiError for any other failure.
         """
         if route_path(request) == EVENTS:
-            scheme = await self._detect_leader_scheme(leader, request) if self._is_mixed else self._scheme
+            scheme = await self._detect_leader_scheme(leader, request) if self._is_tls_optional else self._scheme
             return web.Response(status=302, headers={hdrs.LOCATION: f"{scheme}://{leader}{request.raw_path}"})
 
-        if self._via in request.headers.getall(VIA, []):
+        if self._via in request.headers.getall(VIA_HEADER, []):
             raise ApiError(502, "Detected proxying loop.")
 
         headers = CIMultiDict((k, v) for k, v in request.headers.items() if k.lower() not in _HOP_BY_HOP_HEADERS)
-        headers.add(VIA, self._via)
+        headers.add(VIA_HEADER, self._via)
         # The leader compares the `Origin` header with the host that the client asked for.
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
         # Any client can forge `X-Forwarded-For`, so the leader also gets the client's address with a signature.
-        headers[CLIENT] = get_signed_client_address(request)
+        headers[CLIENT_HEADER] = get_signed_client_address(request)
         forwarded_for = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
         headers[_FORWARDED_FOR] = ",".join(address for address in forwarded_for if address)
 
@@ -244,7 +244,7 @@ class Proxy:
                 response.headers.add(name, value)
         if request.method == "HEAD" and hdrs.CONTENT_LENGTH in answer.headers:
             response.headers[hdrs.CONTENT_LENGTH] = answer.headers[hdrs.CONTENT_LENGTH]
-        response.headers.add(VIA, self._via)
+        response.headers.add(VIA_HEADER, self._via)
         return response
 
 

@@ -17,7 +17,7 @@ from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, list_possible
 from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
-MOST_AGENTS = 50
+MAX_AGENTS = 50
 """The most agents that are asked for one request. Asking is costly, because an agent measures all its containers."""
 _TIMEOUT = aiohttp.ClientTimeout(total=15, sock_connect=5)
 
@@ -46,7 +46,7 @@ async def measure_instances(
     An instance is omitted if its agent does not respond. `login` is the value of the user's `Authorization` header.
     Raise ApiError if the master refuses or cannot be asked.
     """
-    agent_ids = list(dict.fromkeys(place.agent_id for place in places))[:MOST_AGENTS]
+    agent_ids = list(dict.fromkeys(place.agent_id for place in places))[:MAX_AGENTS]
     if not agent_ids:
         return {}
 

@@ -24,7 +24,7 @@ from mesosctl.runtime.marathon.api.rights import get_non_admin_login
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
-_CONTROLLER_KINDS = ("names", "ingress")
+_SERVICE_ACCOUNT_KINDS = ("names", "ingress")
 """The kinds of account that the DNS and load balancer services use. Each needs its own endpoint unredacted."""
 _OWNER_FIELDS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
@@ -39,7 +39,7 @@ async def redact_answers(request: web.Request, handler: Handler) -> web.StreamRe
     login = get_non_admin_login(request)
     if not login or not isinstance(response, web.Response) or not response.body:
         return response
-    if response.content_type != "application/json" or login.kind in _CONTROLLER_KINDS:
+    if response.content_type != "application/json" or login.kind in _SERVICE_ACCOUNT_KINDS:
         return response
 
     # A body that is not bytes is an aiohttp `Payload`, which gives its content only as text.

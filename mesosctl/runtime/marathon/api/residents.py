@@ -94,7 +94,7 @@ class ResidentRoutes:
             web.post(PATH + "/{instance}/cancel", self.cancel),
             web.post(PATH + "/{instance}/give-up", self.give_up),
             web.post(PATH + "/{instance}/start-over", self.start_over),
-            web.post(PATH + "/{instance}/filled", self.filled),
+            web.post(PATH + "/{instance}/filled", self.mark_filled),
         ]
 
     async def list(self, request: web.Request) -> web.Response:
@@ -180,7 +180,7 @@ class ResidentRoutes:
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
         return await self._respond_when_stored(request, instance.id)
 
-    async def filled(self, request: web.Request) -> web.Response:
+    async def mark_filled(self, request: web.Request) -> web.Response:
         """Record that the instance's volumes have been filled with data, so that they no longer count as lost."""
         instance = self._get_instance(request)
         self._context.marathon.residents.note_filled(instance)

@@ -16,7 +16,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from msgspec.structs import replace
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import APP, find_route
@@ -194,7 +194,7 @@ def require_own(request: web.Request, ids: Collection[str]) -> None:
     """
     ids_not_in_path = [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]
     if ids_not_in_path:
-        describe(request, target=f"{request.path} ({', '.join(ids_not_in_path)})")
+        amend_audit_entry(request, target=f"{request.path} ({', '.join(ids_not_in_path)})")
 
     login = get_non_admin_login(request)
     if not login:

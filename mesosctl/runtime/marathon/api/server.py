@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.api import page
 from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.authentication import make_authentication_middleware
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
-from mesosctl.runtime.marathon.api.context import LIMITS, Context
+from mesosctl.runtime.marathon.api.context import LIMITS_KEY, Context
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, forbid_caching, require_json
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
 from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
@@ -92,7 +92,7 @@ def create_application(context: Context, proxy: Proxy) -> web.Application:
     ]
 
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
-    app[LIMITS] = flags.limits
+    app[LIMITS_KEY] = flags.limits
     app.on_response_prepare.extend([forbid_caching, cors.add_cors_headers, warn_of_unknown_fields])
 
     for handler_class in _HANDLER_CLASSES:

@@ -39,11 +39,11 @@ from mesosctl.shared.marathon_model.group import walk
 
 Json = dict[str, Any]
 
-_REQUESTS = "org.eclipse.jetty.servlet.ServletContextHandler.dispatches"
-_STATUSES = "service.mesosphere.marathon.core.task.update.impl.ThrottlingTaskStatusUpdateProcessor"
-_UPDATES = "service.mesosphere.marathon.state.GroupManager"
-_TROUBLE = "service.mesosphere.marathon.trouble"
-_TRAFFIC = "service.mesosphere.marathon.api.HTTPMetricsFilter"
+_REQUESTS_METRIC = "org.eclipse.jetty.servlet.ServletContextHandler.dispatches"
+_STATUS_UPDATES_PREFIX = "service.mesosphere.marathon.core.task.update.impl.ThrottlingTaskStatusUpdateProcessor"
+_GROUP_UPDATES_PREFIX = "service.mesosphere.marathon.state.GroupManager"
+_TROUBLE_METRIC = "service.mesosphere.marathon.trouble"
+_TRAFFIC_PREFIX = "service.mesosphere.marathon.api.HTTPMetricsFilter"
 
 
 class System:
@@ -72,7 +72,7 @@ class System:
         gauges = {name: {"value": value} for name, value in self._collect_gauges().items()}
         counters = {name: {"count": value} for name, value in self._collect_counters().items()}
         # The original Marathon reports the number of requests as a timer, so it is moved out of the counters.
-        timers = {_REQUESTS: {"count": counters.pop(_REQUESTS)["count"]}}
+        timers = {_REQUESTS_METRIC: {"count": counters.pop(_REQUESTS_METRIC)["count"]}}
         others: Json = {"histograms": {}, "meters": {}, "timers": timers}
         return make_json_response(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
 
@@ -188,9 +188,9 @@ class System:
     def _collect_counters(self) -> dict[str, int]:
         traffic = self._context.traffic
         return {
-            _REQUESTS: traffic.requests,
-            f"{_TRAFFIC}.bytesRead": traffic.read,
-            f"{_TRAFFIC}.bytesWritten": traffic.written,
+            _REQUESTS_METRIC: traffic.requests,
+            f"{_TRAFFIC_PREFIX}.bytesRead": traffic.read,
+            f"{_TRAFFIC_PREFIX}.bytesWritten": traffic.written,
         }
 
     def _collect_gauges(self) -> dict[str, float]:
@@ -210,11 +210,11 @@ class System:
                 "service.mesosphere.marathon.app.count": len(marathon.apps),
                 "service.mesosphere.marathon.group.count": sum(1 for _ in walk(marathon.root)),
                 # `updates` counts the pending changes of apps and groups. One is computed, while the others wait.
-                f"{_UPDATES}.processing": min(1, self._context.updates),
-                f"{_UPDATES}.queued": max(0, self._context.updates - 1),
+                f"{_GROUP_UPDATES_PREFIX}.processing": min(1, self._context.updates),
+                f"{_GROUP_UPDATES_PREFIX}.queued": max(0, self._context.updates - 1),
                 # Status updates are handled as they arrive, so none is ever in progress or queued.
-                f"{_STATUSES}.processing": 0,
-                f"{_STATUSES}.queued": 0,
+                f"{_STATUS_UPDATES_PREFIX}.processing": 0,
+                f"{_STATUS_UPDATES_PREFIX}.queued": 0,
                 "service.mesosphere.marathon.deployment.count": len(marathon.deployments),
                 "service.mesosphere.marathon.task.staged.count": task_counts["tasksStaged"],
                 "service.mesosphere.marathon.task.running.count": task_counts["tasksRunning"],
@@ -274,7 +274,9 @@ def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
         labels = {"id": diagnosis.id, "kind": diagnosis.kind}
         if diagnosis.cause:
             trouble = labels | {"status": diagnosis.status, "cause": diagnosis.cause}
-            exposition.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", trouble)
+            exposition.add(
+                _TROUBLE_METRIC, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", trouble
+            )
         alert_metrics.add_conditions(exposition, alert_metrics.find_app_conditions(diagnosis), **labels)
         alert_metrics.add_conditions(exposition, alert_metrics.find_url_conditions(diagnosis.urls), **labels)
         # These are the failed orders of TLS certificates for the app's host names.

@@ -17,23 +17,23 @@ from mesosctl.shared.marathon_model import Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 
-_LOST = "what is written there will be lost at the next restart"
-_COVER = "if that is data, mount a persistent volume at exactly that path"
+_UNCOVERED_EFFECT = "what is written there will be lost at the next restart"
+_UNCOVERED_FIX = "if that is data, mount a persistent volume at exactly that path"
 
 
 def list_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield the warnings for the overview of an app or a pod."""
     for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"no volume covers the image's VOLUME {path}, so {_LOST}"
-        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_COVER)
+        message = f"no volume covers the image's VOLUME {path}, so {_UNCOVERED_EFFECT}"
+        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_UNCOVERED_FIX)
     yield from _warn_of_forced_kills(marathon, spec)
 
 
 def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
     """Yield the warnings that a dry run can give for a new definition, which are those about uncovered volumes."""
     for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
-        message = f"do not cover the image's VOLUME {path}, so {_LOST}"
-        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _COVER)
+        message = f"do not cover the image's VOLUME {path}, so {_UNCOVERED_EFFECT}"
+        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _UNCOVERED_FIX)
 
 
 def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:

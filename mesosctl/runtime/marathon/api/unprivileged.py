@@ -22,7 +22,7 @@ from mesosctl.runtime.marathon.task_users import NOBODY
 from mesosctl.shared.marathon_model import RunSpec, Violation, app, pod
 from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
-BURST = 4
+MAX_MEMORY_FACTOR = 4
 """The highest memory limit that `resourceLimits` may set, as a multiple of the task's `mem`."""
 _NEEDS_CONFINEMENT = "needs a user and the Docker parameter security-opt=no-new-privileges"
 _DANGEROUS_VARIABLE = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
@@ -129,7 +129,7 @@ def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violati
     for memory in _find_high_limits(new):
         if memory.ceiling > tolerated_ceiling:
             fix = "set it to the MB that the task needs" if memory.request < 1 else "raise mem instead"
-            rule = "no limit on memory" if memory.ceiling == math.inf else f"more than {BURST} times mem"
+            rule = "no limit on memory" if memory.ceiling == math.inf else f"more than {MAX_MEMORY_FACTOR} times mem"
             yield Violation(memory.field, f"{rule} {_NEEDS_ADMIN}", fix=fix)
 
 
@@ -146,7 +146,7 @@ def _find_high_limits(spec: RunSpec) -> Iterator[_MemoryLimit]:
     for path, request, limits in tasks:
         limit = limits.mem if limits else None
         ceiling = math.inf if limit == "unlimited" else float(limit or request)
-        if ceiling > BURST * request:
+        if ceiling > MAX_MEMORY_FACTOR * request:
             yield _MemoryLimit(f"{path}/resourceLimits/mem", request, ceiling)
 
 
@@ -236,10 +236,13 @@ class _PrivilegeReview:
                 yield "type", "must be DOCKER for an image"
             case app.DockerParameter() if not is_harmless(part.key, part.value):
                 yield "key", f"{part.key} {_NEEDS_ADMIN}"
-            case app.AppVolume(hostPath=str(path)) if not (self._is_own_volume(path) or self._is_moved_volume(part)):
+            case app.AppVolume(hostPath=str(path)) if not (self._is_own_volume(path) or self._is_volume_alias(part)):
                 yield "hostPath", f"{_NEEDS_ADMIN}, unless it names a persistent volume of this Docker app"
             case app.AppVolume() if part.persistent and self._can_be_root_inside:
-                yield "persistent", "needs a user other than root" if self._may_choose_user() else _NEEDS_CONFINEMENT
+                yield (
+                    "persistent",
+                    "needs a user other than root" if self._can_be_kept_from_root() else _NEEDS_CONFINEMENT,
+                )
             case app.Fetch() if not part.uri.startswith(_REMOTE_SCHEMES):
                 yield "uri", f"must begin with one of {', '.join(_REMOTE_SCHEMES)}"
             case app.Fetch() if self._can_be_root_inside:
@@ -251,7 +254,7 @@ class _PrivilegeReview:
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
 
-    def _may_choose_user(self) -> bool:
+    def _can_be_kept_from_root(self) -> bool:
         return isinstance(self._spec, app.App) and can_be_kept_from_root(self._spec)
 
     def _is_own_volume(self, host_path: str) -> bool:
@@ -262,7 +265,7 @@ class _PrivilegeReview:
         first_component = PurePosixPath(host_path).parts[:1]
         return stays_in_sandbox(host_path) and first_component in names
 
-    def _is_moved_volume(self, mount: app.AppVolume) -> bool:
+    def _is_volume_alias(self, mount: app.AppVolume) -> bool:
         """Return whether a mount only gives a whole persistent volume a second name in the sandbox.
 
         The agent implements such a mount as a symbolic link.

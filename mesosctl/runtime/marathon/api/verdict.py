@@ -13,7 +13,7 @@ import asyncio
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_json_body
 from mesosctl.runtime.marathon.api.errors import ApiError
@@ -29,7 +29,7 @@ from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
 
-MOST_REQUESTS = 5000
+MAX_REQUESTS = 5000
 """The most groups, pods and jobs in one dry run. Each of them is as much work as a real request."""
 
 
@@ -42,13 +42,13 @@ class VerdictRoutes:
 
     async def judge(self, request: web.Request) -> web.Response:
         """Do a dry run of the change in the request's body, and respond with the verdict."""
-        describe(request, changes=False)  # the audit log records a dry run only if it is refused
+        amend_audit_entry(request, changes=False)  # the audit log records a dry run only if it is refused
         try:
             change = msgspec.convert(await read_json_body(request), Change)
         except msgspec.ValidationError as error:
             raise ApiError(400, "Invalid JSON", details=str(error)) from None
-        if len(change.groups) + len(change.pods) + len(change.jobs) > MOST_REQUESTS:
-            message = f"a dry run takes at most {MOST_REQUESTS} groups, pods and jobs"
+        if len(change.groups) + len(change.pods) + len(change.jobs) > MAX_REQUESTS:
+            message = f"a dry run takes at most {MAX_REQUESTS} groups, pods and jobs"
             raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
 
         review = ChangeReview(self._describe_cluster_services(), self._count_instances_with_volumes)

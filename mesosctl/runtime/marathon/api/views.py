@@ -64,7 +64,7 @@ def parse_embeds(values: Collection[str]) -> set[str]:
     return embedded
 
 
-def has_task(instance: Instance) -> bool:
+def is_listed_as_task(instance: Instance) -> bool:
     """Return whether the API lists this instance among the tasks of apps.
 
     Instances of pods are never listed. An instance that has reserved resources, as for a persistent volume, is listed
@@ -77,7 +77,7 @@ def has_task(instance: Instance) -> bool:
 
 def list_visible_instances(marathon: Marathon, app_id: str | None = None) -> list[Instance]:
     """Return the instances that the API shows as tasks, of one app or of all apps."""
-    return [instance for instance in marathon.instances(app_id) if has_task(instance)]
+    return [instance for instance in marathon.instances(app_id) if is_listed_as_task(instance)]
 
 
 def render_app(context: Context, app: App, embed: Collection[str]) -> Json:

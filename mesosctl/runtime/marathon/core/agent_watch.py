@@ -24,7 +24,7 @@ from mesosctl.runtime.protocol.offers import Offer
 
 ASK_SECONDS = 4.0
 """The interval at which Marathon asks the master again about tasks for which it has no status yet."""
-_PATIENT_ROUNDS = 2
+_ROUNDS_BEFORE_ABSENT = 2
 """How many repeated requests may go unanswered before an agent is absent. Agents need time to find a new leader."""
 _BATCH_SECONDS = 0.5
 """For how long agent descriptions are collected before they are applied together.
@@ -40,7 +40,7 @@ class AgentWatch:
         self._clock = clock
         self._effects = effects
         self._instances = instances
-        self._sight = sight
+        self._reachability = sight
         """Tests whether Marathon can reach a host, by connecting to its agent's port. It is told these ports."""
 
         self._unanswered: dict[str, str | None] = {}
@@ -85,13 +85,13 @@ class AgentWatch:
 
     def is_absent(self, instance: Instance) -> bool:
         """Return whether the instance's agent has not registered with the current master."""
-        return self._rounds > _PATIENT_ROUNDS and any(task.id in self._unanswered for task in instance.tasks)
+        return self._rounds > _ROUNDS_BEFORE_ABSENT and any(task.id in self._unanswered for task in instance.tasks)
 
     def on_offers(self, offers: Sequence[Offer]) -> None:
         """Record the agents' ports, and notice hosts that have come back as new agents, as after a reinstallation."""
         for offer in offers:
             if offer.url:
-                self._sight.note_port(offer.agent_id.value, offer.url.address.port)
+                self._reachability.note_port(offer.agent_id.value, offer.url.address.port)
 
         # The stranded instances are those that are unreachable and have a reservation, such as a volume.
         unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
@@ -114,7 +114,7 @@ class AgentWatch:
             self._clock.after(_BATCH_SECONDS, self._update_instances)
         self._pending_descriptions[agent_id] = info
         if info.port:
-            self._sight.note_port(agent_id, info.port)
+            self._reachability.note_port(agent_id, info.port)
 
     def _ask_again(self) -> None:
         """Ask the master again about the tasks that still exist and have no status, and schedule the next round."""

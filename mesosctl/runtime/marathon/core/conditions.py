@@ -26,7 +26,7 @@ _CONDITIONS = {
     TaskState.TASK_GONE_BY_OPERATOR: Condition.GONE,
     TaskState.TASK_UNKNOWN: Condition.UNKNOWN,
 }
-_MAY_RETURN = frozenset(
+_MAY_STILL_RUN_REASONS = frozenset(
     {
         _Reason.REASON_AGENT_DISCONNECTED,
         _Reason.REASON_AGENT_REMOVED,
@@ -36,7 +36,7 @@ _MAY_RETURN = frozenset(
     }
 )
 """The reasons for TASK_LOST with which the agent may still be running the task."""
-_NEVER_RAN = frozenset({_Reason.REASON_INVALID_OFFERS, _Reason.REASON_RESOURCES_UNKNOWN})
+_NEVER_RAN_REASONS = frozenset({_Reason.REASON_INVALID_OFFERS, _Reason.REASON_RESOURCES_UNKNOWN})
 """The reasons for TASK_LOST which mean that the task was never started."""
 
 
@@ -44,9 +44,9 @@ def condition_of(status: TaskStatus) -> Condition:
     """Return the condition of a task with this status."""
     if status.state is not TaskState.TASK_LOST:
         return _CONDITIONS[status.state]
-    if status.reason in _MAY_RETURN:
+    if status.reason in _MAY_STILL_RUN_REASONS:
         return Condition.UNREACHABLE
-    return Condition.DROPPED if status.reason in _NEVER_RAN else Condition.GONE
+    return Condition.DROPPED if status.reason in _NEVER_RAN_REASONS else Condition.GONE
 
 
 def is_host_stopping(status: TaskStatus | None) -> bool:

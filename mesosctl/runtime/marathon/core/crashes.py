@@ -27,7 +27,7 @@ _SETTLE_SECONDS = 10.0
 """To count as recovered, a task must run twice as long as the last crashed one, plus this margin."""
 _DOCKER_FAILED = 125
 """The exit status of `docker run` when the Docker engine restarts. Apache Mesos reports it as the task's status."""
-_MOST_CHARACTERS = 300
+_MAX_MESSAGE_CHARACTERS = 300
 """How much of a status message is kept."""
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
 """Finds the exit status in a status message, as both Apache's executors and ours word it. No field carries it."""
@@ -95,7 +95,7 @@ class Crashes:
             first_at=previous.first_at if previous else self._clock.now(),
             at=self._clock.now(),
             kind=kind,
-            message=" ".join(message[:_MOST_CHARACTERS].split()),
+            message=" ".join(message[:_MAX_MESSAGE_CHARACTERS].split()),
             exit_status=exit_status,
             task=next(place for place in list_task_places(instance) if place.task_id == task.id),
             lasted=seconds_run,

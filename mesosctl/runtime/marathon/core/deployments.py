@@ -219,7 +219,7 @@ class Deployments:
         self._stopped = stopped
         self._finished = finished
         self._runs: dict[str, _Run] = {}
-        self._lock: dict[str, _Run] = {}
+        self._lock_holders: dict[str, _Run] = {}
         """The deployment that locks each app, by app id."""
 
     def __len__(self) -> int:
@@ -238,11 +238,11 @@ class Deployments:
 
     def find_locking_ids(self, app_ids: Collection[str]) -> tuple[str, ...]:
         """Return the ids of the deployments that lock any of these apps."""
-        return tuple(dict.fromkeys(self._lock[id].deployment.id for id in app_ids if id in self._lock))
+        return tuple(dict.fromkeys(self._lock_holders[id].deployment.id for id in app_ids if id in self._lock_holders))
 
     def find_turn(self, app_id: str) -> AppTurn | None:
         """Return the app's part in the deployment that locks it, or None if it is not locked."""
-        run = self._lock.get(app_id)
+        run = self._lock_holders.get(app_id)
         if run is None:
             return None
 
@@ -259,7 +259,7 @@ class Deployments:
         """Register a deployment and lock its apps. Its steps do not start until `begin` is called."""
         run = self._runs[deployment.id] = _Run(deployment)
         for app_id in run.affected:
-            self._lock[app_id] = run
+            self._lock_holders[app_id] = run
 
     def begin(self, deployment_id: str) -> None:
         """Start the first step of a deployment that has been stored, unless it was cancelled meanwhile."""
@@ -277,7 +277,7 @@ class Deployments:
 
     def desired_state(self, app_id: str) -> DesiredState | None:
         """Return the app's desired state in the current step of the deployment that locks it, or None if none does."""
-        run = self._lock.get(app_id)
+        run = self._lock_holders.get(app_id)
         if run is None:
             return None
 
@@ -303,7 +303,7 @@ class Deployments:
 
     def on_app_done(self, app_id: str) -> None:
         """Note that the app has reached its desired state, and begin the next step if the current one is complete."""
-        run = self._lock.get(app_id)
+        run = self._lock_holders.get(app_id)
         # An app that awaits its turn also reaches its desired state. That must not advance the deployment.
         if run is None or app_id not in run.busy:
             return
@@ -336,8 +336,8 @@ class Deployments:
         """Forget a finished or cancelled deployment, unlock its apps, and remove it from the store."""
         del self._runs[run.deployment.id]
         for app_id in run.affected:
-            if self._lock.get(app_id) is run:
-                del self._lock[app_id]
+            if self._lock_holders.get(app_id) is run:
+                del self._lock_holders[app_id]
                 # After a cancellation the app may differ from the tree, and would stay so until the periodic check.
                 self._changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)

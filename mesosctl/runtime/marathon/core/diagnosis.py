@@ -62,7 +62,7 @@ from mesosctl.shared.marathon_model.answers.release import find_release_failure
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, SUSPENDED
 
-OFFER_SECONDS = 10.0
+OFFER_WAIT_SECONDS = 10.0
 """An instance that has had no offer for this long counts as waiting. Until then it counts as starting."""
 _replace = msgspec.structs.replace
 
@@ -355,7 +355,7 @@ class Diagnoser:
         refusal = self._find_refusal_to_launch(queued) if queued else None
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
         is_merely_starting = seconds_without_offer is None or (
-            connected and expects_offer and seconds_without_offer < OFFER_SECONDS
+            connected and expects_offer and seconds_without_offer < OFFER_WAIT_SECONDS
         )
         if is_merely_starting and not refusal:
             queued = []
@@ -428,7 +428,7 @@ class Diagnoser:
             is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING
             if (known_obstacle := resizer.obstacle(instance)) and (is_due or instance.task is None):
                 blocked.append((instance, known_obstacle))
-            elif is_due and instance.agent and resizer.seconds_waited(instance) >= OFFER_SECONDS:
+            elif is_due and instance.agent and resizer.seconds_waited(instance) >= OFFER_WAIT_SECONDS:
                 blocked.append((instance, make_no_room_obstacle(instance.agent.host)))
         if not blocked:
             return None

@@ -21,15 +21,15 @@ from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
-from mesosctl.shared.marathon_model.stated_strategy import states_strategy
+from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 
 _OFFER_WAIT_SECONDS = 3.0
 """How long to wait for offers first, because a new instance that fits beside the old ones costs no capacity."""
-_WAITS_WITHOUT_OFFERS = 3
+_WAIT_FACTOR_WITHOUT_OFFERS = 3
 """How many times as long to wait if no offer has arrived. The cluster may be full, or offers may be on their way."""
 _TIMER_SLACK = 0.01
 """Added to the timer, so that the whole wait has certainly passed when the timer fires."""
-_MOST_CANDIDATES = 20
+_MAX_CANDIDATES = 20
 """The most old instances that are considered. Each one is costly, because it is tried against every agent."""
 
 
@@ -45,7 +45,7 @@ class GivingWay:
         self._clock = clock
         self._instances = instances
         self._launcher = launcher
-        self._view = view
+        self._health = view
         self._reconcile = reconcile
         self._recheck_timers: dict[str, Timer] = {}
 
@@ -58,7 +58,7 @@ class GivingWay:
         app = desired.app
         is_rolling_upgrade = desired.replace
         # A resident app has persistent volumes.
-        if not is_rolling_upgrade or app.resident or states_strategy(app):
+        if not is_rolling_upgrade or app.resident or has_explicit_strategy(app):
             return None
         if not self._instances.count_waiting(app.id):
             return None
@@ -73,7 +73,7 @@ class GivingWay:
         offers = [declined.offer for declined in self._launcher.list_declined_offers(app.id)]
         since_backoff = self._launcher.seconds_ready(app.id) or 0.0
         waited = min(seconds_connected, since_backoff, self._instances.seconds_unchanged(app.id))
-        if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAITS_WITHOUT_OFFERS):
+        if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAIT_FACTOR_WITHOUT_OFFERS):
             return None
 
         # Stopping an old instance would not help if the new ones cannot run for another reason: they crash, their
@@ -85,7 +85,7 @@ class GivingWay:
         launched = [instance for instance in instances if instance.task and not is_fallback(instance)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
-        if not all(map(self._view.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):
+        if not all(map(self._health.ready, new)) or any(instance.goal is not Goal.RUNNING for instance in old):
             return None
 
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
@@ -115,7 +115,7 @@ class GivingWay:
         # If just enough instances serve, only one that does not serve can be spared.
         dispensable = not_serving if serving == needed else old
         # `select` puts them in the order in which they should be killed.
-        return select(desired.app, dispensable, _MOST_CANDIDATES)
+        return select(desired.app, dispensable, _MAX_CANDIDATES)
 
     def _has_crashed(self, app: RunSpec) -> bool:
         """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""
@@ -124,7 +124,7 @@ class GivingWay:
 
     def _is_serving(self, instance: Instance) -> bool:
         has_health_checks = instance.app.checked
-        is_healthy = not has_health_checks or bool(self._view.healthy(instance))
+        is_healthy = not has_health_checks or bool(self._health.healthy(instance))
         return instance.condition is Condition.RUNNING and is_healthy
 
     def _recheck_app(self, app_id: str) -> None:

@@ -43,7 +43,7 @@ from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 
-_FIRST_AFTER_SECONDS = 5.0
+_FIRST_PROBE_DELAY_SECONDS = 5.0
 """The delay before the first health check of a running task, unless the check's interval is shorter."""
 _STRIKES_BEYOND_DOUBT = 2
 """After this many strikes, failed connections are blamed on the task, and it no longer serves as a last resort.
@@ -51,7 +51,7 @@ _STRIKES_BEYOND_DOUBT = 2
 One strike is not enough. The probe may have failed because of the network, which then recovered just before Marathon
 tested whether it can reach the host.
 """
-_MOST_CHARACTERS = 300
+_MAX_ERROR_CHARACTERS = 300
 """How much of an error message is kept."""
 _replace = msgspec.structs.replace
 
@@ -161,7 +161,7 @@ class HealthChecks:
         if watch := self._watched.get(instance.task_id):
             causes += [result.last_failure_cause for result in watch.excused.values()]
         first_cause = next(filter(None, causes), "")
-        return " ".join(first_cause[:_MOST_CHARACTERS].split())
+        return " ".join(first_cause[:_MAX_ERROR_CHARACTERS].split())
 
     def heard(self, instance: Instance) -> bool:
         """Return whether all checks that Marathon runs on the instance have been answered at least once."""
@@ -183,7 +183,7 @@ class HealthChecks:
             if not is_run_by_agent(check):
                 watch.unheard.add(number)
                 # As in the original Marathon, `delaySeconds` applies only to the checks that agents run.
-                first_delay = min(check.intervalSeconds, _FIRST_AFTER_SECONDS)
+                first_delay = min(check.intervalSeconds, _FIRST_PROBE_DELAY_SECONDS)
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
     def record_agent_result(self, instance: Instance, status: TaskStatus) -> None:
@@ -429,7 +429,7 @@ class ReadinessChecks:
         self._changed = changed
         self._results: dict[tuple[str, int], ReadinessResult] = {}
         """The latest result of each check, by task id and index of the check."""
-        self._of_app: dict[str, dict[tuple[str, int], None]] = {}
+        self._keys_by_app: dict[str, dict[tuple[str, int], None]] = {}
         """The keys of `_results` for each app id. The inner dict serves as an ordered set."""
         self._timers: dict[tuple[str, int], Timer] = {}
 
@@ -440,7 +440,7 @@ class ReadinessChecks:
             key = (instance.task_id, number)
             if key not in self._results:
                 self._results[key] = ReadinessResult(instance.app_id, check.name, instance.task_id, ready=False)
-                self._of_app.setdefault(instance.app_id, {})[key] = None
+                self._keys_by_app.setdefault(instance.app_id, {})[key] = None
                 self._timers[key] = self._clock.after(0, partial(self._send_probe, key))
             ready = ready and self._results[key].ready
         return ready
@@ -456,7 +456,7 @@ class ReadinessChecks:
         return next((result.cause for result in results if result and result.cause), "")
 
     def results(self, app_id: str) -> tuple[ReadinessResult, ...]:
-        return tuple(self._results[key] for key in self._of_app.get(app_id, ()))
+        return tuple(self._results[key] for key in self._keys_by_app.get(app_id, ()))
 
     def forget(self, instance: Instance) -> None:
         """Stop the checks of an instance whose task has ended, and drop their results."""
@@ -464,10 +464,10 @@ class ReadinessChecks:
             key = (instance.task_id, number)
             if self._results.pop(key, None):
                 self._timers.pop(key).cancel()
-                keys = self._of_app[instance.app_id]
+                keys = self._keys_by_app[instance.app_id]
                 del keys[key]
                 if not keys:
-                    del self._of_app[instance.app_id]
+                    del self._keys_by_app[instance.app_id]
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
         """Record the result of a readiness probe. Report a pass, or schedule another probe after a failure."""
@@ -488,7 +488,7 @@ class ReadinessChecks:
             status=preserved_response.status,
             content_type=preserved_response.content_type,
             body=preserved_response.body,
-            cause="" if ready else " ".join(_describe_failure(result)[:_MOST_CHARACTERS].split()),
+            cause="" if ready else " ".join(_describe_failure(result)[:_MAX_ERROR_CHARACTERS].split()),
         )
 
         if ready:

@@ -26,7 +26,7 @@ MAX_INCIDENTS = 30
 MAX_ENDED_TASKS = 10
 MAX_REMOVED_APPS = 100
 """For how many removed apps the history is kept, so that one can still see who removed them."""
-WRITE_SECONDS = 5.0
+WRITE_INTERVAL_SECONDS = 5.0
 _REPEAT_SECONDS = 3600.0
 """An incident that recurs after a longer pause than this is a new event, not a repetition."""
 _OUTAGE_SECONDS = 10.0
@@ -202,7 +202,7 @@ class Histories:
         self._is_pausing = bool(self._unsaved)
         if self._unsaved:
             self._store(sorted(self._unsaved))
-            self._clock.after(WRITE_SECONDS, self._save_periodically)
+            self._clock.after(WRITE_INTERVAL_SECONDS, self._save_periodically)
 
     def _store(self, app_ids: Sequence[str]) -> None:
         self._unsaved.difference_update(app_ids)

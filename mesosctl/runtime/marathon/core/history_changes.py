@@ -20,12 +20,12 @@ from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
 from mesosctl.shared.marathon_model import RunSpec, config_version, parse_version, same_config
 
 _MAX_FIELDS = 20
-_MAX_EXPLAINED = 100
+_MAX_EXPLAINED_APPS = 100
 """For how many apps of a cancelled deployment the current problem is looked up and added to the event."""
 _MAX_CHARACTERS = 100
-_VERSIONS = ("version", "versionInfo")
-_IMAGES = ("container.docker.image", ".image.id")
-_FREE_FORM = ("env", "environment", "labels")
+_IGNORED_VERSION_FIELDS = ("version", "versionInfo")
+_IMAGE_PATH_SUFFIXES = ("container.docker.image", ".image.id")
+_FREE_FORM_FIELDS = ("env", "environment", "labels")
 """The fields whose keys are chosen by the user."""
 
 
@@ -96,7 +96,7 @@ def make_cancel_events(
     the reason why the deployment was cancelled.
     """
     for number, app_id in enumerate(deployment.affected):
-        reason = describe_problem(app_id) if number < _MAX_EXPLAINED else ""
+        reason = describe_problem(app_id) if number < _MAX_EXPLAINED_APPS else ""
         text = f"{message}: {reason}" if reason else message
         yield app_id, _make_event(deployment, EventKind.CANCELLED, text, now, by=by)
 
@@ -120,9 +120,9 @@ def _find_differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]
 
     The second item is a text such as " (1 → 2)", or "" if the values must not be shown.
     """
-    if old == new or path in _VERSIONS:
+    if old == new or path in _IGNORED_VERSION_FIELDS:
         return
-    if path.rpartition(".")[2] in _FREE_FORM:
+    if path.rpartition(".")[2] in _FREE_FORM_FIELDS:
         yield from _find_changed_keys(path, old or {}, new or {})
     elif isinstance(old, dict) and isinstance(new, dict):
         for key in {**old, **new}:
@@ -149,6 +149,6 @@ def _format_safe_values(path: str, old: Any, new: Any) -> str:
     """Return " (old → new)" for numbers and images, which cannot contain a secret, and "" for anything else."""
     if type(old) in (int, float) and type(new) in (int, float):
         return f" ({old:.10g} → {new:.10g})"
-    if path.endswith(_IMAGES) and old and new:
+    if path.endswith(_IMAGE_PATH_SUFFIXES) and old and new:
         return f" ({old[:_MAX_CHARACTERS]} → {new[:_MAX_CHARACTERS]})"
     return ""

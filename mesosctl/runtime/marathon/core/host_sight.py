@@ -39,7 +39,7 @@ class HostSight:
         """Agents whose port has accepted a connection."""
         self._failed_once: set[str] = set()
         """Agents whose port has failed at least once, although a task on their host had just answered."""
-        self._closed_at: dict[str, float] = {}
+        self._firewalled_at: dict[str, float] = {}
         """Agents whose port is considered firewalled, each with the time of the latest such failure.
 
         One failure is not enough, because a network fault may have begun just after the task answered.
@@ -50,7 +50,7 @@ class HostSight:
     def note_port(self, agent_id: str, port: int) -> None:
         self._ports[agent_id] = port
 
-    def record_port(self, instance: Instance) -> Instance:
+    def with_agent_port(self, instance: Instance) -> Instance:
         """Return the instance with its agent's port filled in.
 
         The port is stored with the instance for a later leader, which may get no offer from that agent.
@@ -67,9 +67,9 @@ class HostSight:
         """
         assert instance.agent
         agent_id = instance.agent.id
-        is_due = self._clock.monotonic() - self._closed_at.get(agent_id, -math.inf) >= RETRY_SECONDS
+        is_due = self._clock.monotonic() - self._firewalled_at.get(agent_id, -math.inf) >= RETRY_SECONDS
         if is_due and agent_id not in self._open and agent_id not in self._waiting:
-            self._connect(instance, partial(self._note_firewall, agent_id))
+            self._connect(instance, partial(self._count_port_failure, agent_id))
 
     def check(self, instance: Instance, then: Callable[[bool], None]) -> None:
         """Call `then` with True if the instance's host is in sight, and with False if it is not.
@@ -77,7 +77,7 @@ class HostSight:
         If the agent's port is unknown or firewalled, there is no way to tell, and the host is assumed to be in sight.
         """
         assert instance.agent
-        if instance.agent.id in self._closed_at:
+        if instance.agent.id in self._firewalled_at:
             then(True)
             return
 
@@ -91,16 +91,16 @@ class HostSight:
         agent_id = probe.task_id
         if result.connected:
             self._open.add(agent_id)
-            self._closed_at.pop(agent_id, None)
+            self._firewalled_at.pop(agent_id, None)
         for then in self._waiting.pop(agent_id, ()):
             then(result.connected)
 
-    def _note_firewall(self, agent_id: str, is_connected: bool) -> None:
+    def _count_port_failure(self, agent_id: str, is_connected: bool) -> None:
         """Count a failed test of the agent's port. From the second failure on, the port is considered firewalled."""
         if is_connected:
             return
         if agent_id in self._failed_once:
-            self._closed_at[agent_id] = self._clock.monotonic()
+            self._firewalled_at[agent_id] = self._clock.monotonic()
         self._failed_once.add(agent_id)
 
     def _connect(self, instance: Instance, then: Callable[[bool], None]) -> bool:

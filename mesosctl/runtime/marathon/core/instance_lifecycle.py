@@ -81,11 +81,11 @@ from mesosctl.shared.marathon_model.names import vip_labels
 
 _replace = msgspec.structs.replace
 
-_EXECUTORS_GRACE_SECONDS = 3.0
+_DEFAULT_GRACE_SECONDS = 3.0
 """The grace period that an executor grants a task without a kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
 """The final conditions that Marathon did not ask for. After one of them, the next task waits for the backoff."""
-_SHOWN_FAILURES = frozenset(
+_LAST_TASK_FAILURE_STATES = frozenset(
     {
         TaskState.TASK_FAILED,
         TaskState.TASK_ERROR,
@@ -217,7 +217,7 @@ class InstanceLifecycle:
         instance = _with_status(instance, task_id, condition, status, self._clock.now())
         instance = with_running_hostname(instance)
         instance = _with_volume_states(instance, status)
-        instance = self._sight.record_port(instance)
+        instance = self._sight.with_agent_port(instance)
         condition = _combine_task_conditions(instance)
 
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
@@ -236,7 +236,7 @@ class InstanceLifecycle:
         event = self._publish(events.status_update(instance, status.task_id.value, status))
         if is_host_stopping(status) or _has_never_arrived(instance, status):
             return
-        if status.state in _SHOWN_FAILURES:
+        if status.state in _LAST_TASK_FAILURE_STATES:
             self._store_failure(event, status.state, status.message or "")
         # The agent has killed the task because its health check failed.
         elif status.state is TaskState.TASK_KILLED and status.healthy is False:
@@ -545,7 +545,7 @@ class InstanceLifecycle:
 
 INGRESS_NOTICE_SECONDS = 2.0
 """How long before its kill a task leaves the ingress, so that no request is in flight when the signal arrives."""
-_INGRESS_MEMORY_SECONDS = 300.0
+_ASSUME_PRESENT_SECONDS = 300.0
 """For how long after its last request the ingress, or the service for DNS names and VIPs, is assumed to exist."""
 
 
@@ -587,7 +587,7 @@ class KillQueue:
 
     @property
     def has_names(self) -> bool:
-        return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _INGRESS_MEMORY_SECONDS
+        return self._names_seen is not None and self._clock.monotonic() - self._names_seen < _ASSUME_PRESENT_SECONDS
 
     def note_ingress(self) -> None:
         """Note that the ingress has sent a request, and therefore exists."""
@@ -595,7 +595,7 @@ class KillQueue:
 
     @property
     def has_ingress(self) -> bool:
-        return self._ingress_seen is not None and self._clock.monotonic() - self._ingress_seen < _INGRESS_MEMORY_SECONDS
+        return self._ingress_seen is not None and self._clock.monotonic() - self._ingress_seen < _ASSUME_PRESENT_SECONDS
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's current tasks, except those that are being killed already."""
@@ -677,7 +677,7 @@ class KillQueue:
 
 
 def _grace_seconds(policy: KillPolicy | None) -> float:
-    return policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else _EXECUTORS_GRACE_SECONDS
+    return policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else _DEFAULT_GRACE_SECONDS
 
 
 RETURN_SECONDS = 90.0

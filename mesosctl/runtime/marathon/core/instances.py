@@ -36,15 +36,15 @@ class Instances:
         self._changed = changed
 
         self._all: dict[str, Instance] = {}
-        self._of_app: dict[str, dict[str, Instance]] = {}
-        self._of_task: dict[str, str] = {}
+        self._by_app: dict[str, dict[str, Instance]] = {}
+        self._id_by_task: dict[str, str] = {}
         """Instance ids, by the id of a current task."""
         self._launched: dict[str, float] = {}
         """Launch time of each task on the monotonic clock."""
 
-        self._of_reservation: dict[str, str] = {}
+        self._id_by_reservation: dict[str, str] = {}
         """Instance ids, by the id of their reservation. `_id_by_spare` is the same for spare reservations."""
-        self._of_spare: dict[str, str] = {}
+        self._id_by_spare: dict[str, str] = {}
         self.needing_site: dict[str, Instance] = {}
         """The instances that wait for volumes to be created without launching a task, by instance id."""
         self.stranded: dict[str, Instance] = {}
@@ -54,10 +54,10 @@ class Instances:
 
         self._waiting: dict[str, dict[str, None]] = {}
         """The ids of the instances to launch, by app id. The inner dict serves as an ordered set."""
-        self._of_next_task: dict[str, str] = {}
+        self._id_by_next_task: dict[str, str] = {}
         """The ids of the instances without a task, by the id that their next task will have."""
 
-        self._placed: dict[str, tuple[str, Placement]] = {}
+        self._placement_cache: dict[str, tuple[str, Placement]] = {}
         """A cache for `placement`: for each app id, the configuration that was last asked about, and the result."""
         self._changed_at: dict[str, float] = {}
         """When one of an app's instances was last changed or removed, on the monotonic clock, by app id."""
@@ -74,15 +74,15 @@ class Instances:
         return self._all.get(instance_id)
 
     def list_by_app(self, app_id: str) -> list[Instance]:
-        return list(self._of_app.get(app_id, {}).values())
+        return list(self._by_app.get(app_id, {}).values())
 
     def find_by_task(self, task_id: str) -> Instance | None:
         """Return the instance that currently has this task, if any."""
-        return self._all.get(self._of_task.get(task_id, ""))
+        return self._all.get(self._id_by_task.get(task_id, ""))
 
     def find_by_next_task(self, task_id: str) -> Instance | None:
         """Return the instance that has no task, and whose next task will have this id."""
-        return self._all.get(self._of_next_task.get(task_id, ""))
+        return self._all.get(self._id_by_next_task.get(task_id, ""))
 
     def age(self, task: InstanceTask) -> float:
         """Return the seconds since the task was launched, unaffected by changes of the system's time."""
@@ -109,17 +109,17 @@ class Instances:
 
     def reserves(self, reservation_id: str) -> bool:
         """Return whether an instance needs this reservation, as its own or as its spare."""
-        return reservation_id in self._of_reservation or reservation_id in self._of_spare
+        return reservation_id in self._id_by_reservation or reservation_id in self._id_by_spare
 
     def find_by_reservation(self, reservation_id: str) -> Instance | None:
-        return self._all.get(self._of_reservation.get(reservation_id, ""))
+        return self._all.get(self._id_by_reservation.get(reservation_id, ""))
 
     def find_by_spare(self, reservation_id: str) -> Instance | None:
-        return self._all.get(self._of_spare.get(reservation_id, ""))
+        return self._all.get(self._id_by_spare.get(reservation_id, ""))
 
     def list_app_ids(self) -> list[str]:
         """Return the ids of the apps that have instances."""
-        return list(self._of_app)
+        return list(self._by_app)
 
     def list_waiting_app_ids(self) -> list[str]:
         """Return the ids of the apps that have instances to launch."""
@@ -138,7 +138,7 @@ class Instances:
 
         waiting = self._waiting[app_id]
         for reservation_id in reserved:
-            if (instance_id := self._of_reservation.get(reservation_id, "")) in waiting:
+            if (instance_id := self._id_by_reservation.get(reservation_id, "")) in waiting:
                 return self._all[instance_id]
         return next((self._all[id] for id in waiting if not self._all[id].reservation), first)
 
@@ -146,22 +146,22 @@ class Instances:
         return len(self._waiting.get(app_id, ()))
 
     def count_without_task(self) -> int:
-        return len(self._of_next_task)
+        return len(self._id_by_next_task)
 
     def placement(self, app: RunSpec) -> Placement:
         """Return where the app's instances run, as needed to check the constraints of this definition.
 
         The result is cached, so the caller must not change it.
         """
-        if app.id not in self._of_app:
+        if app.id not in self._by_app:
             return Placement()
         configuration = config_version(app)
-        cached_configuration, placement = self._placed.get(app.id, (None, None))
+        cached_configuration, placement = self._placement_cache.get(app.id, (None, None))
         if placement is None or cached_configuration != configuration:
             placement = Placement()
-            for instance in self._of_app[app.id].values():
+            for instance in self._by_app[app.id].values():
                 placement.count(instance, configuration, change=1)
-            self._placed[app.id] = configuration, placement
+            self._placement_cache[app.id] = configuration, placement
         return placement
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
@@ -196,24 +196,24 @@ class Instances:
         self._changed_at[instance.app_id] = self._clock.monotonic()
 
         self._all[instance.id] = instance
-        self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
+        self._by_app.setdefault(instance.app_id, {})[instance.id] = instance
         self._count_placement(instance, change=1)
 
         if instance.reservation:
-            self._of_reservation[instance.reservation.id] = instance.id
+            self._id_by_reservation[instance.reservation.id] = instance.id
             if instance.condition is Condition.UNREACHABLE:
                 self.stranded[instance.reservation.id] = instance
         if instance.spare:
-            self._of_spare[instance.spare.reservation.id] = instance.id
+            self._id_by_spare[instance.spare.reservation.id] = instance.id
         if is_fallback(instance):
             self.fallbacks[instance.id] = instance
         if instance.needs_site:
             self.needing_site[instance.id] = instance
 
-        self._of_task.update((task.id, instance.id) for task in instance.tasks)
+        self._id_by_task.update((task.id, instance.id) for task in instance.tasks)
         if instance.task:
             return
-        self._of_next_task[instance.task_id] = instance.id
+        self._id_by_next_task[instance.task_id] = instance.id
         if instance.condition is Condition.SCHEDULED and instance.goal is Goal.RUNNING and not instance.hold:
             self._waiting.setdefault(instance.app_id, {})[instance.id] = None
 
@@ -223,11 +223,11 @@ class Instances:
         """Remove an instance, and call `then` once that is stored. Its last event shows the state `condition`."""
         self._drop_from_indexes(instance.id)
         if self._all.pop(instance.id, None):
-            _drop_from_app_index(self._of_app, instance)
+            _drop_from_app_index(self._by_app, instance)
             self._changed_at[instance.app_id] = self._clock.monotonic()
-            if instance.app_id not in self._of_app:
+            if instance.app_id not in self._by_app:
                 del self._changed_at[instance.app_id]
-                self._placed.pop(instance.app_id, None)
+                self._placement_cache.pop(instance.app_id, None)
 
         self._effects.persist((InstanceRemoved(instance.id),), then)
         gone = msgspec.structs.replace(instance, condition=condition)
@@ -249,24 +249,24 @@ class Instances:
         old = self._all.get(instance_id)
         if old:
             if old.reservation:
-                self._of_reservation.pop(old.reservation.id, None)
+                self._id_by_reservation.pop(old.reservation.id, None)
                 self.stranded.pop(old.reservation.id, None)
             if old.spare:
-                self._of_spare.pop(old.spare.reservation.id, None)
+                self._id_by_spare.pop(old.spare.reservation.id, None)
             self.needing_site.pop(old.id, None)
             self.fallbacks.pop(old.id, None)
             if not old.task:
-                self._of_next_task.pop(old.task_id, None)
+                self._id_by_next_task.pop(old.task_id, None)
             for task in old.tasks:
-                self._of_task.pop(task.id, None)
+                self._id_by_task.pop(task.id, None)
                 self._launched.pop(task.id, None)
             _drop_from_app_index(self._waiting, old)
             self._count_placement(old, change=-1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
         """Add (1) or subtract (-1) the instance in its app's cached placement, if there is one."""
-        if instance.app_id in self._placed:
-            configuration, placement = self._placed[instance.app_id]
+        if instance.app_id in self._placement_cache:
+            configuration, placement = self._placement_cache[instance.app_id]
             placement.count(instance, configuration, change)
 
 

@@ -53,7 +53,7 @@ from mesosctl.shared.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOB
 from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, make_job_app
 from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more, find_excess, job_pattern_excess
 
-MOST_ACTIVE_RUNS = 100
+MAX_ACTIVE_RUNS = 100
 """The most runs that one job can have at the same time."""
 ONE_OFF_SECONDS = 600.0
 """How long a one-off job, which a client creates for a single run, is kept after that run if it is not removed."""
@@ -150,7 +150,7 @@ class JobRunner:
             self._active_runs += len(state.active)
             with self._faults.contain_errors(id, "read its schedule"):
                 if not stored.current:  # the store was restored from a backup
-                    self._forget_plans(entry)
+                    self._skip_work_from_backup(entry)
                 self._update_next_run_time(entry)
 
         if self._entries:
@@ -260,7 +260,7 @@ class JobRunner:
             if suffix and run.id.endswith(suffix):
                 return run
 
-        if len(entry.state.active) >= MOST_ACTIVE_RUNS:
+        if len(entry.state.active) >= MAX_ACTIVE_RUNS:
             raise TooManyRunsError
         if violations := self._check_total_runs(entry.state):
             raise ValidationError(*violations)
@@ -430,8 +430,8 @@ class JobRunner:
         state, planned_at = timetable.take_due_time(schedule, entry.state, now)
         if planned_at is None:
             self._save(entry, state)
-        elif len(state.active) >= MOST_ACTIVE_RUNS:
-            self._save(entry, timetable.with_missed(state, planned_at, f"{MOST_ACTIVE_RUNS} runs were still active"))
+        elif len(state.active) >= MAX_ACTIVE_RUNS:
+            self._save(entry, timetable.with_missed(state, planned_at, f"{MAX_ACTIVE_RUNS} runs were still active"))
         elif violations := self._check_total_runs(state):
             self._save(entry, timetable.with_missed(state, planned_at, violations[0].message))
         else:
@@ -439,7 +439,7 @@ class JobRunner:
             self._add_run(entry, state, planned_at, start_within)
         self._update_next_run_time(entry)
 
-    def _forget_plans(self, entry: _JobEntry) -> None:
+    def _skip_work_from_backup(self, entry: _JobEntry) -> None:
         """Skip the past scheduled times and fail the waiting runs of a job that was restored from a backup.
 
         Whatever was scheduled or waiting when the backup was made may have run since.

@@ -25,7 +25,7 @@ KEPT_RUNS = 10
 """How many finished runs a job's history keeps: this many successful ones, and as many failed ones."""
 KEPT_TASKS = 5
 """How many of its latest tasks a run remembers."""
-_MOST_CHARACTERS = 500
+_MAX_MESSAGE_CHARACTERS = 500
 _FIRST_BACKOFF, _LONGEST_BACKOFF = 2.0, 300.0
 _TASK_ID = re.compile(r"([a-z0-9.-]+)_(\d{14}[A-Za-z0-9]{5})\.job-\d+")
 _Reason = TaskStatus.Reason
@@ -59,7 +59,7 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
     if not condition.terminal:
         return run
 
-    message = " ".join((status.message or status.state.value)[:_MOST_CHARACTERS].split())
+    message = " ".join((status.message or status.state.value)[:_MAX_MESSAGE_CHARACTERS].split())
     if condition is Condition.FINISHED:
         return replace(run, message=message, exit_code=0, succeeded=True, finished_at=now)
     if run.stopping:  # the reason why Marathon has killed the task

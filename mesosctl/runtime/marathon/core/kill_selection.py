@@ -14,7 +14,7 @@ from mesosctl.runtime.marathon.core.offer_matching import get_field_value
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
-_ORDER = (
+_CONDITIONS_BY_KILL_ORDER = (
     Condition.SCHEDULED,
     Condition.UNREACHABLE_INACTIVE,
     Condition.UNREACHABLE,
@@ -24,7 +24,7 @@ _ORDER = (
     Condition.STARTING,
 )
 """The conditions of instances that are not running, in the order in which they are killed."""
-_BY_HEALTH = (False, None, True)
+_HEALTH_BY_KILL_ORDER = (False, None, True)
 """Unhealthy instances are killed first, then those whose health is unknown, then healthy ones."""
 
 
@@ -60,7 +60,7 @@ def select(
         return (
             instance.id not in preferred,
             _rank_condition(instance),
-            _BY_HEALTH.index(healthy(instance)),
+            _HEALTH_BY_KILL_ORDER.index(healthy(instance)),
             is_current_configuration,
             negated_group_sizes,
         )
@@ -152,4 +152,8 @@ def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], 
 
 
 def _rank_condition(instance: Instance) -> int:
-    return _ORDER.index(instance.condition) if instance.condition in _ORDER else len(_ORDER)
+    return (
+        _CONDITIONS_BY_KILL_ORDER.index(instance.condition)
+        if instance.condition in _CONDITIONS_BY_KILL_ORDER
+        else len(_CONDITIONS_BY_KILL_ORDER)
+    )

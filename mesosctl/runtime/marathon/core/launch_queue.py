@@ -102,7 +102,7 @@ Then other work gets its turn, and a revive brings the rest of the offers back.
 """
 _LAUNCHES_PER_BATCHED_OFFER = 5
 """A large batch may have this many launches for each of its offers."""
-_MOST_OFFERS_KEPT = 5
+_MAX_OFFERS_KEPT = 5
 """How many declined offers the statistics of an app keep."""
 _SECRET_RETRY_SECONDS = 1.0
 _LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
@@ -112,7 +112,7 @@ The rest of the offer comes back at once.
 """
 _OPERATIONS_PER_OFFER = 200
 """The most operations on one offer, which keeps the call within the master's limits."""
-_MOST_AGENTS_KEPT = 1000
+_MAX_AGENTS_KEPT = 1000
 """For how many agents the statistics of an app keep the reasons why their last offer was declined."""
 
 
@@ -181,7 +181,7 @@ class Launcher:
         """Finds the definitions that are defective, or are larger than the usual limits."""
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
-        self._first = 0
+        self._rotation = 0
         """A counter that rotates which of the waiting apps sees the next offer first."""
 
         self._suppressed = False
@@ -440,7 +440,7 @@ class Launcher:
 
     def _prepare_offer(self, offer: Offer) -> _OfferUse:
         """Prepare an offer for launches: confirm, resize and release the reservations in it."""
-        self._first += 1
+        self._rotation += 1
         remaining = RemainingOffer.from_offer(offer, self._framework_id)
         self._confirm_spares(remaining)
         remaining, resizing = self.resizer.use_offer(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
@@ -449,7 +449,7 @@ class Launcher:
         turns = deque(self._instances.list_waiting_app_ids())
         # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
         if turns:
-            turns.rotate(-self._first % len(turns))
+            turns.rotate(-self._rotation % len(turns))
         return _OfferUse(
             remaining=remaining,
             turns=turns,
@@ -824,9 +824,9 @@ class LaunchAttempt:
         self._unused = 0
         self._last_unused: float | None = None
         self.last_used: float | None = None
-        self._declined: Counter[Reason] = Counter()
+        self._declined_counts: Counter[Reason] = Counter()
         """The number of declined offers, counted under the first reason of each."""
-        self._of_agent: dict[str, tuple[Reason, ...]] = {}
+        self._reasons_by_agent: dict[str, tuple[Reason, ...]] = {}
         """Why the last offer of each agent was declined, by agent id. It is empty for an offer that was used."""
         self._offers: dict[str, UnusedOffer] = {}
         """The last few declined offers by agent id, oldest first."""
@@ -838,7 +838,7 @@ class LaunchAttempt:
         self._processed += 1
         self.last_used = now
         self.declined.pop(agent_id, None)
-        self._of_agent[agent_id] = ()
+        self._reasons_by_agent[agent_id] = ()
 
     def record_unused_offer(
         self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float
@@ -851,20 +851,20 @@ class LaunchAttempt:
         self._processed += 1
         self._unused += 1
         self._last_unused = now
-        self._declined[reasons[0]] += 1
+        self._declined_counts[reasons[0]] += 1
 
         agent_id = offer.agent_id.value
-        if len(self._of_agent) < _MOST_AGENTS_KEPT or agent_id in self._of_agent:
-            self._of_agent[agent_id] = tuple(reasons)
+        if len(self._reasons_by_agent) < _MAX_AGENTS_KEPT or agent_id in self._reasons_by_agent:
+            self._reasons_by_agent[agent_id] = tuple(reasons)
             self.declined[agent_id] = DeclinedOffer(remaining, tuple(reasons))
 
         self._offers.pop(agent_id, None)
         self._offers[agent_id] = UnusedOffer(offer, tuple(reason.value for reason in reasons), now)
-        if len(self._offers) > _MOST_OFFERS_KEPT:
+        if len(self._offers) > _MAX_OFFERS_KEPT:
             del self._offers[next(iter(self._offers))]
 
     def to_queue_item(self, app: RunSpec, count: int, delayed_until: float) -> QueueItem:
-        last_offer_counts = Counter(reasons[0] for reasons in self._of_agent.values() if reasons)
+        last_offer_counts = Counter(reasons[0] for reasons in self._reasons_by_agent.values() if reasons)
         return QueueItem(
             app=app,
             count=count,
@@ -874,8 +874,8 @@ class LaunchAttempt:
             unused=self._unused,
             last_unused_at=self._last_unused,
             last_used_at=self.last_used,
-            reject_launch_attempt=_summarize_rejections(self._declined, self._processed),
-            reject_last_offers=_summarize_rejections(last_offer_counts, len(self._of_agent)),
+            reject_launch_attempt=_summarize_rejections(self._declined_counts, self._processed),
+            reject_last_offers=_summarize_rejections(last_offer_counts, len(self._reasons_by_agent)),
             last_unused_offers=tuple(self._offers.values()),
         )
 

@@ -109,7 +109,7 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
 _OVERDUE_SECONDS = 30.0
 """How often Marathon looks for launches that take too long, and asks the master about unreachable tasks."""
-_AT_ONCE = 100
+_MIN_BATCH_SIZE = 100
 """How many instances of an app are added or stopped in one batch, at least, before other work gets its turn."""
 _BATCHES_PER_APP = 20
 """A large app gets larger batches, about this many, because each batch needs a pass over all its instances."""
@@ -218,14 +218,14 @@ class Marathon:
             self._readiness.ready,
         )
 
-        self._view = HealthView(
+        self._health_view = HealthView(
             healthy=self._health_for_kills,
             ready=self._is_ready,
             heard=self._health.heard,
             serves=lambda instance: self.upstream_state(instance) == "ready",
             may_serve=self._may_serve,
         )
-        self._giving_way = GivingWay(clock, self._instances, self._launcher, self._view, self._reconcile_now)
+        self._giving_way = GivingWay(clock, self._instances, self._launcher, self._health_view, self._reconcile_now)
         self._deployments = Deployments(
             clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished
         )
@@ -353,7 +353,7 @@ class Marathon:
         instances = [instance for instance in self._instances.list_by_app(app_id) if not self.is_leaving(instance)]
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
         lost = [instance for instance in instances if instance.condition.unreachable and self._may_serve(instance)]
-        if lost and not any(map(self._view.serves, running)):
+        if lost and not any(map(self._health_view.serves, running)):
             return running + lost
         return running
 
@@ -714,11 +714,11 @@ class Marathon:
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
 
-        result = reconcile(desired, instances, self._view)
+        result = reconcile(desired, instances, self._health_view)
         if not (result.kill or result.launch):
             self._stop_instance_to_make_room(desired)
 
-        batch_size = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
+        batch_size = max(_MIN_BATCH_SIZE, len(instances) // _BATCHES_PER_APP)
         launch_count = min(result.launch, self._count_room_in_queue(app_id))
         for instance in result.kill[:batch_size]:
             if desired.remove:
@@ -759,7 +759,7 @@ class Marathon:
             limits.get_value(INSTANCES) - waiting,
             limits.get_value(TOTAL_INSTANCES) - self._instances.count_without_task(),
         )
-        return max(0, room, _AT_ONCE - waiting)
+        return max(0, room, _MIN_BATCH_SIZE - waiting)
 
     def _add_instances(self, desired: DesiredState, count: int) -> None:
         """Add `count` instances to the launch queue, reusing suspended ones before creating new ones."""

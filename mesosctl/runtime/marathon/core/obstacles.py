@@ -29,13 +29,13 @@ STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHe
 _SHOWN_HOSTS = 3
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
-_EXCLUDED = (
+_EXCLUDING_REASONS = (
     (Reason.MAINTENANCE, "maintenance", "the agents that it may run on are under maintenance"),
     (Reason.ROLE, "role", "the agents offer nothing for its resource roles"),
     (Reason.SCARCE, "gpus-reserved", "only agents with GPUs are left, which are kept for apps that need one"),
 )
 """The reasons that rule out an agent whatever it has free, each with the obstacle's cause and message."""
-_RIGHTS = {
+_ACL_ACTIONS = {
     Offer.Operation.Type.RESERVE: "reserve_resources",
     Offer.Operation.Type.CREATE: "create_volumes",
     Offer.Operation.Type.GROW_VOLUME: "resize_volumes",
@@ -88,7 +88,7 @@ def find_obstacle(
     if docker := find_docker_obstacle(candidates):
         return docker._replace(constraints=matches)
 
-    for reason, cause, message in _EXCLUDED:
+    for reason, cause, message in _EXCLUDING_REASONS:
         candidates = [candidate for candidate in candidates if reason not in candidate.reasons]
         if not candidates:
             return Obstacle(cause, message, matches)
@@ -154,7 +154,7 @@ def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: 
 
 def make_refusal_obstacle(host: str, operation: Offer.Operation.Type) -> Obstacle:
     """Return the obstacle for an operation on a reservation that the master does not carry out."""
-    fix = f"the masters' access control lists must allow {_RIGHTS[operation]} for Marathon's principal and role"
+    fix = f"the masters' access control lists must allow {_ACL_ACTIONS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 
 

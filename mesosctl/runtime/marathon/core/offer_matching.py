@@ -35,7 +35,7 @@ from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 PlacedAgents = Placement | Sequence[TaskAgent]
 """The agents of an app's other instances, either already counted or listed once for each instance."""
-_COMPARING = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
+_OPERATORS_COMPARING_INSTANCES = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
 """The constraint operators that depend on where the app's other instances are."""
 
 
@@ -346,7 +346,7 @@ def count_taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[
     The result is empty for an operator that does not depend on other instances.
     """
     taken: Counter[str | None] = Counter()
-    if constraint.operator in _COMPARING:
+    if constraint.operator in _OPERATORS_COMPARING_INSTANCES:
         counted = placed.counted_by(constraint.operator) if isinstance(placed, Placement) else Counter(placed)
         for agent, instance_count in counted.items():
             taken[get_field_value(agent, constraint.fieldName)] += instance_count

@@ -39,8 +39,8 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
-_FRAMEWORK = "marathon_framework_id"
-_TASK = "marathon_task_id"
+_FRAMEWORK_ID_LABEL = "marathon_framework_id"
+_RESERVATION_ID_LABEL = "marathon_task_id"
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
 ReservedResources = Mapping[str, tuple[Resource, ...]]
@@ -289,8 +289,11 @@ def group_reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple
     by_reservation: dict[str, tuple[Resource, ...]] = {}
     for resource in offer.resources:
         labels = _get_reservation_labels(resource)
-        if _TASK in labels and labels.get(_FRAMEWORK) == framework_id:
-            by_reservation[labels[_TASK]] = (*by_reservation.get(labels[_TASK], ()), resource)
+        if _RESERVATION_ID_LABEL in labels and labels.get(_FRAMEWORK_ID_LABEL) == framework_id:
+            by_reservation[labels[_RESERVATION_ID_LABEL]] = (
+                *by_reservation.get(labels[_RESERVATION_ID_LABEL], ()),
+                resource,
+            )
     return by_reservation
 
 
@@ -311,7 +314,7 @@ def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], rand
 
 def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str, principal: str) -> list[Resource]:
     """Return the resources in their reserved form, labelled with the reservation's `id` and the framework's."""
-    labels = Labels((Label(_FRAMEWORK, framework_id), Label(_TASK, id)))
+    labels = Labels((Label(_FRAMEWORK_ID_LABEL, framework_id), Label(_RESERVATION_ID_LABEL, id)))
     info = Resource.ReservationInfo(principal=principal, labels=labels)
     return [_replace(resource, role=role, reservation=info) for resource in resources]
 

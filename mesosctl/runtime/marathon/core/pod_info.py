@@ -43,7 +43,7 @@ from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, P
 from mesosctl.shared.marathon_model import EnvSecret, Pod, PodContainer
 from mesosctl.shared.marathon_model.pod import PodEndpoint, PodHealthCheck
 
-_VOLUMES = "volumes"
+_EPHEMERAL_VOLUMES_FOLDER = "volumes"
 """The folder in the executor's sandbox for volumes that are deleted with the pod."""
 _replace = msgspec.structs.replace
 _Source = Volume.Source
@@ -187,7 +187,7 @@ def _make_container_info(pod: Pod, container: PodContainer, secrets: SecretValue
             volumes.append(Volume(mode=mode, container_path=mount.mountPath, host_path=volume.host))
             continue
         # Any other volume is a folder in the executor's sandbox, which all containers can mount.
-        path = volume.name if volume.persistent else f"{_VOLUMES}/{volume.name}"
+        path = volume.name if volume.persistent else f"{_EPHEMERAL_VOLUMES_FOLDER}/{volume.name}"
         parent = _Source.SandboxPath(path, _Source.SandboxPath.Type.PARENT)
         source = _Source(type=_Source.Type.SANDBOX_PATH, sandbox_path=parent)
         volumes.append(Volume(mode=mode, container_path=mount.mountPath, source=source))

@@ -27,13 +27,13 @@ from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_label
 
 LISTEN_SECONDS = 60.0
 """How long a task may take to open a port that has no health check."""
-_MOST_INSTANCES = 10
-_MOST_PORTS = 20
+_MAX_PROBED_INSTANCES = 10
+_MAX_PROBED_PORTS = 20
 _TIMEOUT_SECONDS = 2.0
 _INTEREST_SECONDS = 10.0
 """A port without a VIP is probed for this long after the last query about it."""
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
-_FIX = (
+_CLOSED_PORT_ADVICE = (
     "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check of "
     "that port; if it no longer needs the port, remove it from the definition"
 )
@@ -85,7 +85,7 @@ class PortChecks:
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
         """Return the state of each of the app's ports, and start probing those that are not being probed."""
         vips = self._list_vip_ports(spec)
-        indexes = range(min(len(ports_of(spec)), _MOST_PORTS))
+        indexes = range(min(len(ports_of(spec)), _MAX_PROBED_PORTS))
         return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
 
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
@@ -103,7 +103,7 @@ class PortChecks:
             _list_checked_ports(instance.app) or self._list_vip_ports(instance.app) or _list_mapped_ports(instance.app)
         )
         took = 0.0
-        for index in expected[:_MOST_PORTS]:
+        for index in expected[:_MAX_PROBED_PORTS]:
             state = self._query_state(instance, index)
             if state in (PortState.CLOSED, PortState.PENDING):
                 return math.inf
@@ -173,7 +173,7 @@ class PortChecks:
             and instance.goal is Goal.RUNNING
             and config_version(instance.app) == config_version(spec)
         )
-        return list(islice(running, _MOST_INSTANCES))
+        return list(islice(running, _MAX_PROBED_INSTANCES))
 
     def _query_state(self, instance: Instance, index: int) -> PortState:
         """Return what is known about one port of a task. The first query sends a probe and returns PENDING."""
@@ -218,7 +218,7 @@ class PortChecks:
             task_id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
             host=instance.agent.host,
             agent_id=instance.agent.id,
-            fix=_FIX,
+            fix=_CLOSED_PORT_ADVICE,
         )
 
     def _list_vip_ports(self, spec: RunSpec) -> list[int]:
@@ -226,7 +226,7 @@ class PortChecks:
         if not self._has_names():
             return []
         vips, _errors = vip_labels(spec)
-        return sorted({vip.port_index for vip in vips if vip.port_index < _MOST_PORTS})
+        return sorted({vip.port_index for vip in vips if vip.port_index < _MAX_PROBED_PORTS})
 
     def _seconds_running(self, instance: Instance) -> float:
         return max(0.0, self._clock.now() - instance.since)

@@ -263,7 +263,7 @@ class ReconcileQueue:
         self._reconcile = reconcile
         self._apps: dict[str, None] = {}
         self._is_running = False
-        self._later: Timer | None = None
+        self._next_run: Timer | None = None
         self._rests_until = 0.0
 
     def add(self, app_id: str) -> None:
@@ -272,14 +272,14 @@ class ReconcileQueue:
 
     def run_soon(self) -> None:
         """Schedule a single run for all changes that arrive together, because reconciling a large app is costly."""
-        if self._apps and self._later is None and not self._is_running:
-            self._later = self._clock.after(max(0.0, self._rests_until - self._clock.monotonic()), self.run)
+        if self._apps and self._next_run is None and not self._is_running:
+            self._next_run = self._clock.after(max(0.0, self._rests_until - self._clock.monotonic()), self.run)
 
     def run(self) -> None:
         """Reconcile apps until the queue is empty or `TURN_SECONDS` have passed, and schedule a run for the rest."""
-        if self._later:
-            self._later.cancel()
-            self._later = None
+        if self._next_run:
+            self._next_run.cancel()
+            self._next_run = None
         if self._is_running:
             return
 

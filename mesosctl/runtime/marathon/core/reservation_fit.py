@@ -24,8 +24,8 @@ from mesosctl.shared.marathon_model import PersistentVolume, Pod, RunSpec
 from mesosctl.shared.marathon_model.answers.diagnosis import Shortage
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, persistent_volumes
 
-_FREE = (UNRESERVED,)
-_ADDED_VOLUMES = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
+_UNRESERVED_ROLES = (UNRESERVED,)
+_ADDED_VOLUME_NAMESPACE = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
 """The UUID namespace for the ids of volumes that are added to an existing reservation."""
 
 
@@ -91,10 +91,12 @@ class ReservationFit:
                 self.disks[name] = idle[0]
         elif disk := self.surplus.take_disk(replace(volume, size=missing_size), self._own_roles, disk_directory):
             self.disks[name] = disk
-        elif disk := self.free.take_disk(replace(volume, size=missing_size), _FREE, disk_directory):
+        elif disk := self.free.take_disk(replace(volume, size=missing_size), _UNRESERVED_ROLES, disk_directory):
             self.to_reserve.append(disk)
         else:
-            self.shortages.append(Shortage("disk", missing_size, self.free.largest_disk(volume, _FREE, disk_directory)))
+            self.shortages.append(
+                Shortage("disk", missing_size, self.free.largest_disk(volume, _UNRESERVED_ROLES, disk_directory))
+            )
 
     def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
         """Find an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
@@ -102,8 +104,8 @@ class ReservationFit:
             return ()
         reserved = min(amount, self.surplus.total(name, self._own_roles))
         missing = round(amount - reserved, 3)
-        if (taken := self.free.take_scalar(name, missing, _FREE)) is None:
-            self.shortages.append(Shortage(name, missing, self.free.total(name, _FREE)))
+        if (taken := self.free.take_scalar(name, missing, _UNRESERVED_ROLES)) is None:
+            self.shortages.append(Shortage(name, missing, self.free.total(name, _UNRESERVED_ROLES)))
         self.to_reserve += taken or ()
         return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
@@ -120,7 +122,7 @@ class ReservationFit:
         for port in ports_to_find:
             if self.surplus.take_ports([port], self._own_roles, self._random):
                 continue
-            if taken := self.free.take_ports([port], _FREE, self._random):
+            if taken := self.free.take_ports([port], _UNRESERVED_ROLES, self._random):
                 _numbers, resources = taken
                 self.to_reserve += resources
             else:
@@ -174,7 +176,7 @@ def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
     Its id is deterministic, so every leader computes the same one and the volume is not created twice.
     """
     assert instance.reservation
-    unique = uuid.uuid5(_ADDED_VOLUMES, f"{instance.reservation.id}#{name}")
+    unique = uuid.uuid5(_ADDED_VOLUME_NAMESPACE, f"{instance.reservation.id}#{name}")
     return VolumeRecord(name, f"{safe_id(instance.app_id)}#{name}#{unique}", state=VolumeState.UNUSED)
 
 

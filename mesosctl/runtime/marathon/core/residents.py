@@ -119,7 +119,7 @@ class ResidentInstances:
             suspended=instance.goal is Goal.STOPPED,
             ready=self._is_ready(instance),
             has_health_checks=instance.app.checked,
-            awaits_readiness=self._check_readiness(instance),
+            awaits_readiness=self._awaits_readiness(instance),
             awaits_first_start=_awaits_first_start(instance),
             launch_error=_get_launch_error(instance),
             held_for=instance.hold.reason if instance.hold else "",
@@ -355,7 +355,7 @@ class ResidentInstances:
             return False
         return not instance.app.checked or bool(self._is_healthy(instance))
 
-    def _check_readiness(self, instance: Instance) -> bool:
+    def _awaits_readiness(self, instance: Instance) -> bool:
         """Return whether an instance has yet to pass its readiness checks after a hold. Asking starts them."""
         if instance.id in self._awaiting_readiness and self._is_ready(instance) and self._passes_readiness(instance):
             self._awaiting_readiness.remove(instance.id)

@@ -53,7 +53,7 @@ from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 KEEP_SECONDS = 60.0
 """How long a surplus stays reserved after a deployment, in case its client still rolls it back."""
-_ATTEMPTS = 3
+_ATTEMPTS_UNTIL_REFUSED = 3
 """An operation that has been sent this often is assumed to be refused, since Mesos does not report refusals."""
 _Operation = Offer.Operation
 
@@ -223,7 +223,7 @@ class Resizer:
         resize = self._get_or_start_resize(synced)
         if not is_lacking:
             self._set_stage(synced, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
-            if surplus and self._has_proven_itself(synced):
+            if surplus and self._may_release_surplus(synced):
                 unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
                 return remaining.pool, [unreserve]
             return remaining.pool, []
@@ -292,7 +292,9 @@ class Resizer:
         assert operation.type
         resize.attempts = resize.attempts + 1 if operation.type is resize.operation else 1
         resize.operation = operation.type
-        resize.obstacle = make_refusal_obstacle(host, operation.type) if resize.attempts >= _ATTEMPTS else None
+        resize.obstacle = (
+            make_refusal_obstacle(host, operation.type) if resize.attempts >= _ATTEMPTS_UNTIL_REFUSED else None
+        )
 
     def _set_stage(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
         """Change the stage of a resize and, if it differs, have the app reconciled."""
@@ -300,7 +302,7 @@ class Resizer:
             resize.stage = stage
             self._instances.announce(instance.app_id)
 
-    def _has_proven_itself(self, instance: Instance) -> bool:
+    def _may_release_surplus(self, instance: Instance) -> bool:
         """Return whether the new definition has been in place long enough for a surplus to be released."""
         deployed_at = self._deployed_at.get(instance.app_id)
         if deployed_at is None or self._clock.monotonic() - deployed_at < KEEP_SECONDS:

@@ -42,8 +42,8 @@ class Revives:
         self._delays = delays
         self.sent = 0
         """The number of revives that were sent."""
-        self._last = -inf
-        self._requested = inf
+        self._last_sent_at = -inf
+        self._requested_for = inf
         """The earliest time for which a revive is requested."""
         self._answered = False
         """Whether any offers have been answered since the last revive."""
@@ -60,10 +60,10 @@ class Revives:
         send_at = delay_ends
         if is_retry and self._interval is None:
             # The app's backoff is still running or has only just ended, so the limit for crash loops applies.
-            send_at = max(delay_ends, self._last + _RETRY_SECONDS)
+            send_at = max(delay_ends, self._last_sent_at + _RETRY_SECONDS)
 
-        if send_at < self._requested:
-            self._requested = send_at
+        if send_at < self._requested_for:
+            self._requested_for = send_at
             self._schedule()
 
     def record_answers(self, declined: int) -> None:
@@ -77,18 +77,18 @@ class Revives:
 
     def cancel(self) -> None:
         """Drop all requests."""
-        self._requested = inf
+        self._requested_for = inf
         self._schedule()
 
     def reset(self) -> None:
         """Allow the next revive immediately, for a new connection to the master."""
-        self._last = -inf
+        self._last_sent_at = -inf
 
     def _compute_earliest_time(self) -> float:
         """Return the earliest time at which the rules allow the next revive."""
         if self._interval is not None:
-            return self._last + self._interval
-        latest = self._last + _LONGEST_PAUSE
+            return self._last_sent_at + self._interval
+        latest = self._last_sent_at + _LONGEST_PAUSE
         if not self._answered:
             return latest
         # The budget is no longer overdrawn from this time on.
@@ -100,7 +100,7 @@ class Revives:
         if self._timer:
             self._timer.cancel()
             self._timer = None
-        wait = max(self._requested, self._compute_earliest_time()) - self._clock.monotonic()
+        wait = max(self._requested_for, self._compute_earliest_time()) - self._clock.monotonic()
         if wait <= 0:
             self._send()
         elif wait < inf:
@@ -109,11 +109,11 @@ class Revives:
     def _send(self) -> None:
         """Send a revive, and request the next one for the first app whose backoff has not ended yet."""
         self._timer = None
-        self._requested = inf
+        self._requested_for = inf
         self._answered = False
-        self._last = self._clock.monotonic()
+        self._last_sent_at = self._clock.monotonic()
         self.sent += 1
         self._revive()
 
-        if later := [end for end in self._delays() if end > self._last]:
+        if later := [end for end in self._delays() if end > self._last_sent_at]:
             self.request(min(later))

@@ -36,7 +36,7 @@ from mesosctl.shared.marathon_model.apache_mesos import find_refused_secrets
 SecretValues = Mapping[str, Secret]
 """The decrypted values for one definition, by their local names."""
 NO_SECRETS: SecretValues = MappingProxyType({})
-_TICK = 0.002
+_MIN_CHANGE_INTERVAL = 0.002
 """The least time between two changes of a secret, because clients tell changes apart by their times."""
 
 
@@ -173,7 +173,7 @@ class SecretStore:
         if self._has_value(name, current, value):
             return replace(current, is_rollback=False)
 
-        now = max(now, current.changed + _TICK)
+        now = max(now, current.changed + _MIN_CHANGE_INTERVAL)
         superseded = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
         updated = self.seal(name, value, now, by)
         previous = current.previous

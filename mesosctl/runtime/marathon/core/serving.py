@@ -37,7 +37,7 @@ from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, h
 
 STALE_SECONDS = 3 * REPORT_SECONDS + 1
 """After this time without a new report, an ingress host counts as silent."""
-_MOST_HOSTS = 256
+_MAX_REMEMBERED_HOSTS = 256
 _WORST_FIRST = (UrlState.NOT_SERVED, UrlState.PENDING, UrlState.UNKNOWN, UrlState.SERVED)
 _replace = msgspec.structs.replace
 
@@ -105,7 +105,7 @@ class Serving:
         faults_since = {fault_key: known_since.get(fault_key, now) for fault_key in fault_keys}
         self._received[report.host] = _Received(report, now, faults_since)
 
-        if len(self._received) > _MOST_HOSTS:
+        if len(self._received) > _MAX_REMEMBERED_HOSTS:
             least_recent_host = next(iter(self._received))
             del self._received[least_recent_host]
         if self._first_report_at is None:

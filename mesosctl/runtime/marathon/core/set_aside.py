@@ -24,8 +24,8 @@ log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 60.0
 """For how long an item's launches pause after an exception. Then they are retried, as the cause may have passed."""
-_MOST_CHARACTERS = 300
-_MOST_LAUNCH_BYTES = 2**24
+_MAX_CAUSE_CHARACTERS = 300
+_MAX_LAUNCH_BYTES = 2**24
 """The size limit of one launch.
 
 The master refuses a call of more than 32 MiB, so an oversized launch would make the others in the same call fail too.
@@ -80,7 +80,7 @@ class Faults:
         """Set the item aside, and log the reason unless it is the same as last time."""
         is_expected = isinstance(error, CannotLaunchError)
         cause = str(error) if is_expected else f"{type(error).__name__}: {error}"
-        reason = f"Marathon cannot {step}: {cause[:_MOST_CHARACTERS]}"
+        reason = f"Marathon cannot {step}: {cause[:_MAX_CAUSE_CHARACTERS]}"
         if reason != self.reason(id):
             log.error("%s is set aside. %s", id, reason, exc_info=None if is_expected else error)
         self._faults[id] = _Fault(reason, self._clock.monotonic(), step)
@@ -119,8 +119,8 @@ class DefinitionReviews:
 def check_launch_size(spec: RunSpec, secrets: SecretValues) -> int:
     """Return roughly how many bytes one launch takes. Raise CannotLaunchError if that is too many."""
     size = definition_size(spec) + launch_bytes(spec, secrets)
-    if size > _MOST_LAUNCH_BYTES:
-        raise CannotLaunchError(f"with its secrets it takes {size} bytes, and the limit is {_MOST_LAUNCH_BYTES}")
+    if size > _MAX_LAUNCH_BYTES:
+        raise CannotLaunchError(f"with its secrets it takes {size} bytes, and the limit is {_MAX_LAUNCH_BYTES}")
     return size
 
 

@@ -32,7 +32,7 @@ make room.
 """
 _MEMORY_SECONDS = 5.0
 """An offer that is older than this is no evidence that its agent has room."""
-_MOST_OFFERS = 100
+_MAX_REMEMBERED_OFFERS = 100
 
 
 class _SeenOffer(NamedTuple):
@@ -61,7 +61,7 @@ class Spreading:
         """Remember what is left of an offer."""
         self._seen.pop(remaining.agent.id, None)
         self._seen[remaining.agent.id] = _SeenOffer(remaining, self._clock.monotonic())
-        if len(self._seen) > _MOST_OFFERS:
+        if len(self._seen) > _MAX_REMEMBERED_OFFERS:
             del self._seen[next(iter(self._seen))]
 
     def should_pass_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:

@@ -26,9 +26,9 @@ from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.shared.marathon_model import Group, Pod, RunSpec
 
-_INSTANCE = ".instance-"
+_INSTANCE_SEPARATOR = ".instance-"
 """The separator between the app's name and the UUID in an instance's id."""
-_TASKS = uuid.UUID("5b0f7c3e-3a5c-4f2b-9a53-0f6f6f0f5a11")
+_TASK_ID_NAMESPACE = uuid.UUID("5b0f7c3e-3a5c-4f2b-9a53-0f6f6f0f5a11")
 """The namespace of the UUID in an app's task id, which is derived from the instance's id and incarnation."""
 MAX_MESSAGE_CHARACTERS = 4096
 """How much of an executor's status message is stored. The message itself can be of any length."""
@@ -321,7 +321,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
             return self.task.id
         if isinstance(self.app, Pod):
             return self.make_container_task_id(self.app.containers[0].name)
-        return f"{safe_id(self.app_id)}.{uuid.uuid5(_TASKS, f'{self.id}.{self.incarnation}')}"
+        return f"{safe_id(self.app_id)}.{uuid.uuid5(_TASK_ID_NAMESPACE, f'{self.id}.{self.incarnation}')}"
 
     def make_container_task_id(self, container: str) -> str:
         """Return the id of the task of one of a pod's containers in the current incarnation."""
@@ -339,9 +339,9 @@ def derive_app_and_instance_id(task_id: str) -> tuple[str, str]:
     The id of an app's task has the form `shop_db.UUID`. The task ids of pods, and of apps in earlier releases, begin
     with the instance's id.
     """
-    name, separator, rest = task_id.partition(_INSTANCE)
+    name, separator, rest = task_id.partition(_INSTANCE_SEPARATOR)
     if separator:
-        return f"/{name.replace('_', '/')}", f"{name}{_INSTANCE}{rest.partition('.')[0]}"
+        return f"/{name.replace('_', '/')}", f"{name}{_INSTANCE_SEPARATOR}{rest.partition('.')[0]}"
     name, _, task_uuid = task_id.rpartition(".")
     return f"/{name.replace('_', '/')}", f"{name}.marathon-{task_uuid}"
 

@@ -25,7 +25,7 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, Ur
 from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
 _DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
-_CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
+_TRANSIENT_CONDITIONS = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
 """The conditions of an instance that is starting or stopping."""
 _FIXES: dict[str, str] = {
     UrlReason.PORT_IN_USE: "stop that program, or choose another port",
@@ -37,8 +37,8 @@ _FIXES: dict[str, str] = {
     ),
 }
 """The suggested fix for each reason why a URL is not served."""
-_PUBLIC_NAME = "if it accepts only its public name, set that as the check's host"
-_SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health check"
+_PUBLIC_NAME_ADVICE = "if it accepts only its public name, set that as the check's host"
+_SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
 class Symptoms:
@@ -63,13 +63,13 @@ class Symptoms:
         self._ports = ports
         self._definition = definition
         self._ready = ready
-        self._began = clock.monotonic()
+        self._leading_since = clock.monotonic()
         self._standstills: dict[str, float] = {}
         """A cache of each deployment's standstill: for how many seconds nothing in it has changed.
 
         The cache is valid for one second. It exists because a thousand apps of one deployment may ask.
         """
-        self._standstills_at = 0
+        self._cached_in_second = 0
 
     def measure(
         self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle | None, turn: AppTurn | None, *, connected: bool
@@ -120,7 +120,7 @@ class Symptoms:
         assert instance.agent
         # Do not count the time before this Marathon began to lead, because it has no results from then. Nor count the
         # time before the deployment, whose version is the time at which it began.
-        lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._began)
+        lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._leading_since)
         if turn:
             lasted = min(lasted, self._clock.now() - parse_version(turn.deployment.version))
 
@@ -188,7 +188,7 @@ class Symptoms:
             # gone.
             return True
         if instance.condition is not Condition.RUNNING:
-            return instance.condition in _CHANGING
+            return instance.condition in _TRANSIENT_CONDITIONS
         if instance.goal is not Goal.RUNNING:
             return True
         is_up_to_date = config_version(instance.app) == config_version(self._definition(instance))
@@ -197,8 +197,8 @@ class Symptoms:
     def _measure_deployment_standstill(self, deployment: Deployment) -> float:
         """Return for how long none of the deployment's apps has changed, but at most the deployment's age."""
         second = math.floor(self._clock.monotonic())
-        if second != self._standstills_at:
-            self._standstills, self._standstills_at = {}, second
+        if second != self._cached_in_second:
+            self._standstills, self._cached_in_second = {}, second
         if deployment.id not in self._standstills:
             age = max(0.0, self._clock.now() - parse_version(deployment.version))
             self._standstills[deployment.id] = min(age, *map(self._measure_standstill, deployment.affected))
@@ -274,9 +274,9 @@ def _suggest_placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
 
 def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
     if any(isinstance(check, AppHealthCheck) and check.protocol != "COMMAND" for check in checks):
-        advice = f"the app must answer on all addresses, at the port of its definition; {_SLOW_START}"
-        return f"{advice}; {_PUBLIC_NAME}" if any(map(_sends_address, checks)) else advice
-    return _SLOW_START
+        advice = f"the app must answer on all addresses, at the port of its definition; {_SLOW_START_ADVICE}"
+        return f"{advice}; {_PUBLIC_NAME_ADVICE}" if any(map(_sends_address, checks)) else advice
+    return _SLOW_START_ADVICE
 
 
 def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:

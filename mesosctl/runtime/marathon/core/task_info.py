@@ -60,23 +60,23 @@ _COMMAND_EXECUTORS = ("", "//cmd")
 DEFAULT_BRIDGE = "mesos-bridge"
 """The Mesos containerizer's network that takes the place of Docker's bridge."""
 DockerInfo = ContainerInfo.DockerInfo
-_DockerNetwork = {
+_DOCKER_NETWORKS = {
     "host": DockerInfo.Network.HOST,
     "container/bridge": DockerInfo.Network.BRIDGE,
     "container": DockerInfo.Network.USER,
 }
 _FIRST_FREE_PORT = 10000
 """Where the numbering begins for ports that may have any number inside their container."""
-_LONGEST = 512
+_MAX_LABEL_LENGTH = 512
 """Labels whose name or value has more characters than this are left out of the environment."""
 _Variable = Environment.Variable
-_Mesos = tasks.HealthCheck
-_Check = tasks.CheckInfo
-_BY_AGENT = {
-    "COMMAND": _Mesos.Type.COMMAND,
-    "MESOS_HTTP": _Mesos.Type.HTTP,
-    "MESOS_HTTPS": _Mesos.Type.HTTP,
-    "MESOS_TCP": _Mesos.Type.TCP,
+_MesosHealthCheck = tasks.HealthCheck
+_MesosCheck = tasks.CheckInfo
+_AGENT_CHECK_TYPES = {
+    "COMMAND": _MesosHealthCheck.Type.COMMAND,
+    "MESOS_HTTP": _MesosHealthCheck.Type.HTTP,
+    "MESOS_HTTPS": _MesosHealthCheck.Type.HTTP,
+    "MESOS_TCP": _MesosHealthCheck.Type.TCP,
 }
 """The protocols of the health checks that agents run, each with its type in Mesos."""
 
@@ -289,7 +289,7 @@ def _make_docker_info(
 ) -> DockerInfo:
     return DockerInfo(
         image=docker.image,
-        network=_DockerNetwork[app.network],
+        network=_DOCKER_NETWORKS[app.network],
         port_mappings=tuple(
             DockerInfo.PortMapping(host_port=host_port, container_port=container_port, protocol=protocol)
             for host_port, container_port, protocol in _list_port_mappings(app, ports)
@@ -409,7 +409,7 @@ def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
     values = {
         _to_variable_name(name): value
         for name, value in labels.items()
-        if len(name) <= _LONGEST and len(value) <= _LONGEST
+        if len(name) <= _MAX_LABEL_LENGTH and len(value) <= _MAX_LABEL_LENGTH
     }
     return {"MARATHON_APP_LABELS": " ".join(values), **{f"MARATHON_APP_LABEL_{name}": values[name] for name in values}}
 
@@ -447,7 +447,7 @@ def _to_variable_name(name: str) -> str:
 
 def is_run_by_agent(check: AppHealthCheck) -> bool:
     """Return whether agents run this kind of health check. Marathon runs the other kinds itself."""
-    return check.protocol in _BY_AGENT
+    return check.protocol in _AGENT_CHECK_TYPES
 
 
 def make_check_labels(host: str | None) -> dict[str, str]:
@@ -458,20 +458,20 @@ def make_check_labels(host: str | None) -> dict[str, str]:
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
 
-def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _Mesos:
+def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _MesosHealthCheck:
     """Translate one of the app's health checks into the one that its agent runs."""
-    kind = _BY_AGENT[check.protocol]
+    kind = _AGENT_CHECK_TYPES[check.protocol]
     port = _find_check_port(app, check, ports)
     protocol = NetworkInfo.Protocol[check.ipProtocol]
 
     http = tcp = None
-    if kind is _Mesos.Type.HTTP:
+    if kind is _MesosHealthCheck.Type.HTTP:
         scheme = "https" if check.protocol == "MESOS_HTTPS" else "http"
-        http = _Mesos.HTTPCheckInfo(port=port, protocol=protocol, scheme=scheme, path=check.path or "/")
-    elif kind is _Mesos.Type.TCP:
-        tcp = _Mesos.TCPCheckInfo(port=port, protocol=protocol)
+        http = _MesosHealthCheck.HTTPCheckInfo(port=port, protocol=protocol, scheme=scheme, path=check.path or "/")
+    elif kind is _MesosHealthCheck.Type.TCP:
+        tcp = _MesosHealthCheck.TCPCheckInfo(port=port, protocol=protocol)
 
-    return _Mesos(
+    return _MesosHealthCheck(
         type=kind,
         http=http,
         tcp=tcp,
@@ -484,7 +484,7 @@ def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[in
     )
 
 
-def _make_agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
+def _make_agent_check(app: App, ports: Sequence[int | None]) -> _MesosCheck | None:
     """Translate the app's `check`, if it has one.
 
     Unlike a health check, it never gets the task killed. The agent only adds its result to every status update.
@@ -493,18 +493,18 @@ def _make_agent_check(app: App, ports: Sequence[int | None]) -> _Check | None:
     if check is None:
         return None
 
-    kind = _Check.Type.TCP
+    kind = _MesosCheck.Type.TCP
     command = http = tcp = None
     if check.exec is not None:
-        kind = _Check.Type.COMMAND
-        command = _Check.Command(make_command_info(check.exec.command))
+        kind = _MesosCheck.Type.COMMAND
+        command = _MesosCheck.Command(make_command_info(check.exec.command))
     elif check.http is not None:
-        kind = _Check.Type.HTTP
-        http = _Check.Http(_find_check_port(app, check.http, ports), check.http.path or "/")
+        kind = _MesosCheck.Type.HTTP
+        http = _MesosCheck.Http(_find_check_port(app, check.http, ports), check.http.path or "/")
     elif check.tcp is not None:
-        tcp = _Check.Tcp(_find_check_port(app, check.tcp, ports))
+        tcp = _MesosCheck.Tcp(_find_check_port(app, check.tcp, ports))
 
-    return _Check(
+    return _MesosCheck(
         type=kind,
         command=command,
         http=http,

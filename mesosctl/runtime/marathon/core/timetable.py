@@ -20,10 +20,10 @@ from mesosctl.runtime.marathon import cron
 from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns
 from mesosctl.shared.marathon_model.job import JobSchedule
 
-_MOST_COUNTED = 1000
+_MAX_COUNTED_TIMES = 1000
 """The largest number of missed times that are counted in one call."""
-_MOST_PERIODS = 8
-_MOST_MISSED = 10
+_MAX_SPENT_INTERVALS = 8
+_MAX_MISSED_RECORDS = 10
 
 
 def find_next_time(schedule: JobSchedule, state: JobState) -> float:
@@ -44,7 +44,7 @@ def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[J
     newest_first = cron.times_until(schedule, now)
     passed = takewhile(lambda at: at > state.planned_until, newest_first)
     # The next planned time is always a candidate, even if the limit cuts off the oldest of the times that have passed.
-    candidates = {*islice(passed, _MOST_COUNTED), find_next_time(schedule, state)}
+    candidates = {*islice(passed, _MAX_COUNTED_TIMES), find_next_time(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
 
     state = replace(state, planned_until=now)
@@ -66,7 +66,7 @@ def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[J
 
 def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1) -> JobState:
     """Return the state with a record of `count` missed times, of which `planned_at` is the last."""
-    missed = (MissedRuns(planned_at, count, reason), *state.missed)[:_MOST_MISSED]
+    missed = (MissedRuns(planned_at, count, reason), *state.missed)[:_MAX_MISSED_RECORDS]
     return replace(state, missed=missed, missed_count=state.missed_count + count)
 
 
@@ -78,7 +78,7 @@ def _add_spent_time(intervals: tuple[tuple[float, float], ...], at: float) -> tu
     times in it are still to come.
     """
     ordered = sorted([*intervals, (at, at)])
-    if len(ordered) > _MOST_PERIODS:
+    if len(ordered) > _MAX_SPENT_INTERVALS:
         gaps = [next_first - last for (_, last), (next_first, _) in pairwise(ordered)]
         index = gaps.index(min(gaps))
         first, _ = ordered[index]

@@ -61,7 +61,7 @@ from mesosctl.shared.marathon_model.group import find_group
 
 log = logging.getLogger(__name__)
 
-_DISPENSABLE = (
+_DISPENSABLE_PREFIXES = (
     records.DEPLOYMENT,
     records.FAILURE,
     records.HISTORY,
@@ -71,13 +71,13 @@ _DISPENSABLE = (
     records.SUBSCRIBERS,
 )
 """The key prefixes of the records without which Marathon can still lead."""
-_MERGED_BYTES = 64 * 1024
+_MAX_MERGED_BYTES = 64 * 1024
 """The largest size of a merged change, far below the limit of a znode. Beyond it, a new merged change begins."""
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
 """Values to write, by key. None deletes the key."""
 Failure = dict[str, Any]
-Known = dict[str, Any]
+DefinitionCache = dict[str, Any]
 """A cache of decoded definitions by key, so that trees that are read together share them."""
 
 
@@ -118,7 +118,7 @@ class Archive:
             try:
                 self._load_record(key, value)
             except (msgspec.MsgspecError, zlib.error, ModelError) as error:
-                if not key.startswith(_DISPENSABLE):
+                if not key.startswith(_DISPENSABLE_PREFIXES):
                     raise
                 log.error("The record %s cannot be read, and is set aside: %s", key, error)
                 self.unreadable[key] = f"it cannot be read: {error}"
@@ -128,7 +128,7 @@ class Archive:
             versions.sort()
         for change in self._changes.values():
             self._uses.update(_list_definition_keys(change))
-        self._uses.update(_instance_key(instance) for instance in self._instances.values())
+        self._uses.update(_instance_definition_key(instance) for instance in self._instances.values())
 
     # Writing.
 
@@ -180,7 +180,7 @@ class Archive:
 
         A deployment is left out if one of its two trees can no longer be rebuilt.
         """
-        decoded: Known = {}
+        decoded: DefinitionCache = {}
         root = self._build_tree(self._current, decoded)
         trees = {root.version: root}
 
@@ -362,7 +362,7 @@ class Archive:
         later = self._changes[following]
         merged = merge_changes(self._changes[version], later)
         value = encode_value(merged)
-        if len(value) > _MERGED_BYTES:
+        if len(value) > _MAX_MERGED_BYTES:
             return
 
         self._changes[following] = merged
@@ -418,15 +418,15 @@ class Archive:
         )
 
         before = self._instances.get(instance.id)
-        key = _instance_key(stored)
-        if before is None or _instance_key(before) != key:
+        key = _instance_definition_key(stored)
+        if before is None or _instance_definition_key(before) != key:
             self._uses[key] += 1
             if key not in self._definitions:
                 self._definitions[key] = encode_value(instance.app)
                 values[key] = self._definitions[key]
                 self._versions.setdefault(_item_key(stored), []).append(instance.app.version)
             if before is not None:
-                self._uses[_instance_key(before)] -= 1
+                self._uses[_instance_definition_key(before)] -= 1
 
         # An executor can make a status so long that the instance would not fit into the storage.
         value = encode_value(stored)
@@ -440,7 +440,7 @@ class Archive:
         stored = self._instances.pop(id, None)
         if stored:
             values[f"{records.INSTANCE}{id}"] = None
-            self._uses[_instance_key(stored)] -= 1
+            self._uses[_instance_definition_key(stored)] -= 1
             self._forget_definitions([_item_key(stored)], values)
 
     def _record_last_failure(self, app_id: str, failure: Failure | None, values: Values) -> None:
@@ -481,7 +481,7 @@ class Archive:
                 return tables
         return None
 
-    def _build_tree(self, tables: Tables, decoded: Known) -> Group:
+    def _build_tree(self, tables: Tables, decoded: DefinitionCache) -> Group:
         apps = {
             id: self._read_definition(records.definition_key(records.APP, id, version), App, decoded)
             for id, version in tables.apps.items()
@@ -492,11 +492,11 @@ class Archive:
         }
         return assemble_tree(tables.groups, apps, pods)
 
-    def _read_instance_definition(self, stored: StoredInstance, decoded: Known) -> RunSpec:
-        key = _instance_key(stored)
+    def _read_instance_definition(self, stored: StoredInstance, decoded: DefinitionCache) -> RunSpec:
+        key = _instance_definition_key(stored)
         return self._read_definition(key, Pod, decoded) if stored.pod else self._read_definition(key, App, decoded)
 
-    def _read_definition(self, key: str, kind: type[Item], decoded: Known) -> Item:
+    def _read_definition(self, key: str, kind: type[Item], decoded: DefinitionCache) -> Item:
         if key not in decoded:
             decoded[key] = decode_value(self._definitions[key], kind)
         definition: Item = decoded[key]
@@ -522,7 +522,7 @@ def _encode_unless_none(value: object) -> bytes | None:
     return None if value is None else encode_value(value)
 
 
-def _instance_key(stored: StoredInstance) -> str:
+def _instance_definition_key(stored: StoredInstance) -> str:
     """Return the key of the definition that the instance runs."""
     return records.definition_key(records.POD if stored.pod else records.APP, *stored.app)
 

@@ -19,10 +19,10 @@ from mesosctl.runtime.marathon.store.records import is_key
 from mesosctl.runtime.stored_data import UnknownFormatError
 from mesosctl.shared.durable_folders import sync_folder
 
-_MARKER = "format"
-_CHECKSUM = "comment"
+_LATER_FORMAT_MEMBER = "format"
+_CHECKSUM_KEYWORD = "comment"
 """The keyword under which the pax header has the checksum."""
-_END = bytes(2 * tarfile.BLOCKSIZE)
+_TAR_END = bytes(2 * tarfile.BLOCKSIZE)
 """What follows the last member of every tar file."""
 
 
@@ -34,7 +34,9 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
     unfinished = Path(f"{path}.{os.getpid()}")
     try:
         with open(os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-            with tarfile.open(fileobj=file, mode="w", pax_headers={_CHECKSUM: _compute_checksum(values)}) as tar:
+            with tarfile.open(
+                fileobj=file, mode="w", pax_headers={_CHECKSUM_KEYWORD: _compute_checksum(values)}
+            ) as tar:
                 for key, value in sorted(values.items()):
                     member = tarfile.TarInfo(quote(key, safe=""))
                     member.size = len(value)
@@ -57,16 +59,16 @@ def read_backup(path: str) -> dict[str, bytes]:
     with open(path, "rb") as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for member in tar:
             content = tar.extractfile(member)
-            if content is not None and member.name == _MARKER:
+            if content is not None and member.name == _LATER_FORMAT_MEMBER:
                 raise UnknownFormatError(path, content.read())
             if content is not None:
                 values[unquote(member.name)] = content.read()
 
         # tarfile takes a truncated file for one that has ended, so check that the end mark is there.
         file.seek(tar.offset)
-        if file.read(len(_END)) != _END:
+        if file.read(len(_TAR_END)) != _TAR_END:
             raise tarfile.ReadError(f"{path} is truncated or damaged")
-        checksum = tar.pax_headers.get(_CHECKSUM, "")
+        checksum = tar.pax_headers.get(_CHECKSUM_KEYWORD, "")
 
     # A backup of an earlier release has no checksum, and is recognized by its keys.
     if checksum.startswith("sha256:"):

@@ -38,9 +38,9 @@ class Writer:
         self._max_value_bytes = max_value_bytes
         self._max_versions = max_versions
         self.archive: Archive
-        self._values: Values = {}
-        self._waiting: list[Callable[[], None]] = []
-        self._due = asyncio.Event()
+        self._queued_values: Values = {}
+        self._callbacks: list[Callable[[], None]] = []
+        self._has_work = asyncio.Event()
 
     async def open(self) -> None:
         """Load the store, and carry out a handover if the previous leader has requested one.
@@ -70,11 +70,11 @@ class Writer:
 
     def write(self, values: Values, then: Callable[[], None]) -> None:
         """Queue raw values for writing, and call `then` once they are stored."""
-        self._values |= values
+        self._queued_values |= values
         for key in values:
             self.archive.unreadable.pop(key, None)
-        self._waiting.append(then)
-        self._due.set()
+        self._callbacks.append(then)
+        self._has_work.set()
 
     async def flush(self) -> None:
         """Wait until everything that has been queued so far is stored."""
@@ -88,10 +88,10 @@ class Writer:
         If the storage raises an error, it passes through, and none of the waiting callbacks is called.
         """
         while True:
-            await self._due.wait()
-            self._due.clear()
-            values, self._values = self._values, {}
-            waiting, self._waiting = self._waiting, []
+            await self._has_work.wait()
+            self._has_work.clear()
+            values, self._queued_values = self._queued_values, {}
+            waiting, self._callbacks = self._callbacks, []
             if values:
                 await self._storage.apply(dict(sorted(values.items(), key=_rank_for_writing)))
             for then in waiting:

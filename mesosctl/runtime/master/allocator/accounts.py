@@ -30,7 +30,7 @@ class Filter(NamedTuple):
     resources: Resources
 
 
-class _Refusals:
+class _AgentFilters:
     """The filters of one framework for one agent and role, and a cached result of applying them."""
 
     __slots__ = ("filters", "seen", "seen_until")
@@ -55,7 +55,7 @@ class FrameworkAccount:
         """The roles in which it has asked not to get offers."""
         self.agents: set[str] = set()
         """The ids of the agents on which it has resources."""
-        self._refusals: dict[str, dict[str, _Refusals]] = {}
+        self._refusals: dict[str, dict[str, _AgentFilters]] = {}
         """Its filters, by role and agent id."""
         self.update(info, suppressed, constraints)
 
@@ -130,7 +130,7 @@ class FrameworkAccount:
     # Filters.
 
     def add_filter(self, role: str, agent_id: str, refused: Filter) -> None:
-        self._refusals.setdefault(role, {}).setdefault(agent_id, _Refusals()).filters.append(refused)
+        self._refusals.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(refused)
 
     def count_filters(self, now: float) -> Iterator[tuple[str, int]]:
         """Yield each role that has filters, with the number of them that have not expired."""

@@ -169,7 +169,7 @@ def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, keep_unboun
         if kind.name not in bounds:
             return amount if keep_unbounded else 0
         room = max(bounds[kind.name] - taken.get(kind.name, 0), 0)
-        if size > room and (kind.whole or kind.shared is not None):
+        if size > room and (kind.is_indivisible or kind.shared is not None):
             return 0
         taken.add({kind.name: min(size, room)})
         return amount if size <= room else room

@@ -15,14 +15,14 @@ from mesosctl.runtime.master.drivers.older import CALLS
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.protocol.wire import WireMessage
 
-_KINDS: tuple[type[WireMessage], ...] = (
+_MESSAGE_TYPES: tuple[type[WireMessage], ...] = (
     messages.RegisterFrameworkMessage,
     messages.ReregisterFrameworkMessage,
     messages.DeactivateFrameworkMessage,
     *CALLS,
 )
 """The message types that drivers send besides `Call`."""
-_BY_NAME = {messages.INTERNAL + kind.__name__: kind for kind in _KINDS}
+_MESSAGE_TYPES_BY_NAME = {messages.INTERNAL + kind.__name__: kind for kind in _MESSAGE_TYPES}
 
 
 class DriverSubscription(NamedTuple):
@@ -42,7 +42,7 @@ async def read_driver_message(
     """
     if name == messages.CALL:
         return await _read_call(body)
-    if (kind := _BY_NAME.get(name)) is None:
+    if (kind := _MESSAGE_TYPES_BY_NAME.get(name)) is None:
         return None
     match await read_as(kind, body):
         case messages.DeactivateFrameworkMessage() as message:

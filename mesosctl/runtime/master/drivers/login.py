@@ -39,7 +39,7 @@ MAX_SESSIONS = 1000
 """The most logins that may be in progress at once."""
 MAX_REMEMBERED = 10_000
 """The most drivers whose principal is remembered. Beyond that, the oldest login is forgotten."""
-_PREFIX = messages.INTERNAL + "Authenticat"
+_AUTHENTICATION_PREFIX = messages.INTERNAL + "Authenticat"
 """The common beginning of the names of all authentication messages: `Authenticate…` and `Authentication…`."""
 
 
@@ -65,12 +65,12 @@ class DriverLogins:
         """The logins in progress, by session id. The driver addresses its later messages to that id."""
         self._principals: dict[Pid, tuple[str, str]] = {}
         """For each scheduler that has logged in, its principal and the IP address from which it did so."""
-        self._count = 0
+        self._sessions_started = 0
 
     @staticmethod
     def handles(message: Incoming) -> bool:
         """Check whether a message is part of a login."""
-        return message.name.startswith(_PREFIX)
+        return message.name.startswith(_AUTHENTICATION_PREFIX)
 
     def principal(self, message: Incoming) -> str | None:
         """Return the principal of a message's sender, or None if it has not logged in or has lost the right to
@@ -120,8 +120,8 @@ class DriverLogins:
             log.warning("Ignoring the login of %s: %d others are still in progress", scheduler, MAX_SESSIONS)
             return
 
-        self._count += 1
-        session_id = f"crammd5-authenticator-session({self._count})"
+        self._sessions_started += 1
+        session_id = f"crammd5-authenticator-session({self._sessions_started})"
         try:
             link = await self._dialer.connect(message, session_id)
         except OSError as error:

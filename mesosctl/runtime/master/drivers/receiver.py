@@ -46,9 +46,9 @@ from mesosctl.runtime.protocol.wire import WireMessage
 
 log = logging.getLogger(__name__)
 
-PROCESS = "master"
+MASTER_PROCESS_ID = "master"
 """The id in the master's address, `master@ip:port`."""
-_SENT: tuple[type[WireMessage], ...] = (
+_SENT_MESSAGE_TYPES: tuple[type[WireMessage], ...] = (
     messages.FrameworkRegisteredMessage,
     messages.FrameworkReregisteredMessage,
     messages.ResourceOffersMessage,
@@ -110,7 +110,7 @@ class Drivers:
             return
 
         self._server.guard()  # Exits the process if this master has lost the leadership.
-        for kind in _SENT:
+        for kind in _SENT_MESSAGE_TYPES:
             await prepare_codec(kind, MediaType.PROTOBUF)
 
         try:
@@ -177,7 +177,7 @@ class Drivers:
         stream_id = str(uuid.uuid4())
         try:
             link = await self._dialer.connect(
-                message, PROCESS, info.hostname, lambda: self._on_link_closed(stream_id, sender)
+                message, MASTER_PROCESS_ID, info.hostname, lambda: self._on_link_closed(stream_id, sender)
             )
         except OSError as error:
             log.warning("Refusing framework '%s': this master %s", info.name, error)
@@ -323,7 +323,9 @@ class Drivers:
 
         async def connect_and_send_error() -> None:
             try:
-                self._close_with_error(await self._dialer.connect(message, PROCESS, info.hostname), info.name, error)
+                self._close_with_error(
+                    await self._dialer.connect(message, MASTER_PROCESS_ID, info.hostname), info.name, error
+                )
             except OSError as unreachable:
                 log.warning("Refusing framework '%s': %s. Moreover, this master %s", info.name, error, unreachable)
 

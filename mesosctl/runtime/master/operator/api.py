@@ -42,7 +42,7 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
 class MasterOperatorApi:
     def __init__(self, context: MasterContext) -> None:
         self._context = context
-        self._shared = SharedResponses()
+        self._shared_responses = SharedResponses()
         """Lets clients that ask for the same large response share the work of building it."""
 
     def routes(self) -> list[web.RouteDef]:
@@ -72,4 +72,6 @@ class MasterOperatorApi:
         function = FUNCTIONS.get(call.type) if call.type else None
         if call.type is None or function is None:
             raise not_implemented()
-        return await respond_to_call(request, partial(function, context, call), response_type, call.type, self._shared)
+        return await respond_to_call(
+            request, partial(function, context, call), response_type, call.type, self._shared_responses
+        )

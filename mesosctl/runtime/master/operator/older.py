@@ -17,7 +17,7 @@ from urllib.parse import parse_qsl
 from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response, json_response
-from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.operator_calls import describe_call_target
 from mesosctl.runtime.http.request_bodies import read_body
@@ -121,7 +121,7 @@ async def _read_json(
 
 def _add_to_audit(request: web.Request, arguments: T) -> T:
     """Add the ids, roles and hosts in a request's parsed `arguments` to its audit log entry, and return `arguments`."""
-    describe(request, target=f"{request.path} {describe_call_target(arguments)}".strip())
+    amend_audit_entry(request, target=f"{request.path} {describe_call_target(arguments)}".strip())
     return arguments
 
 

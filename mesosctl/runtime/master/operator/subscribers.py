@@ -62,14 +62,16 @@ class Subscribers:
         self._clock = state.clock
         self._heartbeat_interval = state.options.heartbeat_interval
         self._maximum = maximum
-        self._all: list[Subscriber] = []
+        self._subscribers: list[Subscriber] = []
 
     def __len__(self) -> int:
-        return len(self._all)
+        return len(self._subscribers)
 
     def on_change(self, change: Change) -> None:
         """Send the event for a change to the subscribers that may see it."""
-        recipients = [subscriber for subscriber in self._all if may_see_change(self._state, subscriber.permit, change)]
+        recipients = [
+            subscriber for subscriber in self._subscribers if may_see_change(self._state, subscriber.permit, change)
+        ]
         if recipients:
             _broadcast(recipients, make_change_event(change))
 
@@ -89,12 +91,12 @@ class Subscribers:
                 get_state=redact_for_caller(permit, read_state()), heartbeat_interval_seconds=self._heartbeat_interval
             )
             self._send_heartbeat(subscriber)
-            self._all.append(subscriber)
+            self._subscribers.append(subscriber)
 
-            surplus = self._all[: -self._maximum]  # All but the newest `maximum` subscribers.
+            surplus = self._subscribers[: -self._maximum]  # All but the newest `maximum` subscribers.
             for oldest in surplus:
                 oldest.stream.close()
-                self._all.remove(oldest)
+                self._subscribers.remove(oldest)
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
         await prepare_codec(Event, media)
@@ -103,12 +105,12 @@ class Subscribers:
         try:
             return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
         finally:
-            if subscriber in self._all:
-                self._all.remove(subscriber)
+            if subscriber in self._subscribers:
+                self._subscribers.remove(subscriber)
 
     def close(self) -> None:
         """Close all streams."""
-        for subscriber in self._all:
+        for subscriber in self._subscribers:
             subscriber.stream.close()
 
     def _send_heartbeat(self, subscriber: Subscriber) -> None:

@@ -48,7 +48,7 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
 
 The unit of a limit says whether it restricts the number of entries in a list or the length of each string.
 """
-_SUMMED = (TASKS, OFFER_CONSTRAINTS)
+_LIMITS_PER_CALL = (TASKS, OFFER_CONSTRAINTS)
 """The limits that count the entries of all their lists in one call together. Other limits apply to each list."""
 
 
@@ -94,7 +94,7 @@ class _CallCheck:
 
         That is `entries`, or for a limit in `_LIMITS_PER_CALL` the call's running total including `entries`.
         """
-        if limit not in _SUMMED:
+        if limit not in _LIMITS_PER_CALL:
             return entries
         self._sums[limit] += entries
         return self._sums[limit]

@@ -11,7 +11,7 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 
-_WITHOUT_FIELD = frozenset({Call.Type.TEARDOWN, Call.Type.REVIVE, Call.Type.SUPPRESS})
+_TYPES_WITHOUT_PAYLOAD = frozenset({Call.Type.TEARDOWN, Call.Type.REVIVE, Call.Type.SUPPRESS})
 """The types of calls that need no payload. Every other call must set the field that is named after its type."""
 _UUID_BYTES = 16
 
@@ -32,7 +32,7 @@ def validate_call(call: Call) -> str | None:
 
     if call.framework_id is None:
         return "Expecting 'framework_id' to be present"
-    if call.type not in _WITHOUT_FIELD and getattr(call, payload_field) is None:
+    if call.type not in _TYPES_WITHOUT_PAYLOAD and getattr(call, payload_field) is None:
         return f"Expecting '{payload_field}' to be present"
 
     if call.acknowledge and call.type is Call.Type.ACKNOWLEDGE and len(call.acknowledge.uuid) != _UUID_BYTES:

@@ -16,12 +16,12 @@ from mesosctl.runtime.master.records import Capability, Framework
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.resources import ResourcesError, check_role
 
-_INVALID = re.compile(r"[/\\\x00-\x1f\x7f]")
+_FORBIDDEN_IN_ID = re.compile(r"[/\\\x00-\x1f\x7f]")
 """Matches the characters that an id must not contain: slashes, backslashes and control characters."""
 # This is the longest file name that Linux allows.
-_LONGEST_ID = 255
+_MAX_ID_BYTES = 255
 # Mesos stores a duration as a signed 64-bit number of nanoseconds.
-_LONGEST_DURATION = 2**63 / 1e9
+_MAX_DURATION_SECONDS = 2**63 / 1e9
 
 
 def validate_framework(info: FrameworkInfo, suppressed: Iterable[str], options: MasterOptions) -> str | None:
@@ -36,7 +36,7 @@ def validate_framework(info: FrameworkInfo, suppressed: Iterable[str], options: 
 
     if info.id and info.id.value and (problem := validate_id(info.id.value)):
         return problem
-    if not math.isfinite(info.failover_timeout) or abs(info.failover_timeout) > _LONGEST_DURATION:
+    if not math.isfinite(info.failover_timeout) or abs(info.failover_timeout) > _MAX_DURATION_SECONDS:
         return f"The framework failover_timeout ({info.failover_timeout:g}) is invalid"
 
     if unknown := sorted(set(suppressed) - set(get_framework_roles(info))):
@@ -53,11 +53,11 @@ def validate_id(text: str) -> str | None:
     """
     if not text:
         return "ID must not be empty"
-    if len(text.encode()) > _LONGEST_ID:
-        return f"ID must not be greater than {_LONGEST_ID} characters"
+    if len(text.encode()) > _MAX_ID_BYTES:
+        return f"ID must not be greater than {_MAX_ID_BYTES} characters"
     if text in (".", ".."):
         return f"'{text}' is disallowed"
-    if _INVALID.search(text):
+    if _FORBIDDEN_IN_ID.search(text):
         return f"'{text}' contains invalid characters"
     return None
 

@@ -14,10 +14,10 @@ from mesosctl.runtime.master.records import MasterOffer as OfferRecord
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources, ResourcesError
-from mesosctl.runtime.resources.amounts import LARGEST, to_thousandths
+from mesosctl.runtime.resources.amounts import SCALAR_LIMIT, to_thousandths
 
 _Type = Offer.Operation.Type
-_LONGEST_FILE_NAME = 255
+_MAX_FILE_NAME_BYTES = 255
 Problem = str | None
 
 
@@ -158,8 +158,8 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
         # The id and the role become directory names. Their length is checked only on creation, so that a volume that an
         # earlier release has accepted can still be destroyed.
         for name in (persistence_id, role):
-            if len(name.encode()) > _LONGEST_FILE_NAME:
-                return f"'{name[:32]}...' names a directory, so it may have at most {_LONGEST_FILE_NAME} bytes"
+            if len(name.encode()) > _MAX_FILE_NAME_BYTES:
+                return f"'{name[:32]}...' names a directory, so it may have at most {_MAX_FILE_NAME_BYTES} bytes"
 
         if volume.shared and framework and not framework.can(Capability.SHARED_RESOURCES):
             return (
@@ -216,7 +216,7 @@ def _validate_shrink(shrink: Offer.Operation.ShrinkVolume) -> Problem:
     except ResourcesError as error:
         return f"Invalid resource in the 'ShrinkVolume.volume' field: {error}"
 
-    if not abs(shrink.subtract.value) < LARGEST:  # written this way to reject NaN too
+    if not abs(shrink.subtract.value) < SCALAR_LIMIT:  # written this way to reject NaN too
         return "Invalid value of 'ShrinkVolume.subtract'"
     if to_thousandths(shrink.subtract.value) <= 0:
         return "Value of 'ShrinkVolume.subtract' must be greater than zero"

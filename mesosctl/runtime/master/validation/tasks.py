@@ -20,9 +20,9 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 from mesosctl.runtime.resources import Resources, ResourcesError
 from mesosctl.runtime.task_fields import Place, describe_unsupported_field, place_of
 
-_LEAST_CPUS = 0.01
-_LEAST_MEM_MB = 32.0
-_LONGEST_VARIABLE_BYTES = 128 * 1024 - 2
+_MIN_EXECUTOR_CPUS = 0.01
+_MIN_EXECUTOR_MEM_MB = 32.0
+_MAX_VARIABLE_BYTES = 128 * 1024 - 2
 """The limit on the name and the value of an environment variable together.
 
 Linux does not start a program that has a longer variable (MAX_ARG_STRLEN, less the `=` and the final NUL).
@@ -236,8 +236,8 @@ def _validate_variable(variable: Environment.Variable) -> Problem:
 
     if b"\0" in value:
         return "contains a NUL character"
-    if len(variable.name.encode()) + len(value) > _LONGEST_VARIABLE_BYTES:
-        return f"has {len(value)} bytes, and Linux allows {_LONGEST_VARIABLE_BYTES} with the name; use a file"
+    if len(variable.name.encode()) + len(value) > _MAX_VARIABLE_BYTES:
+        return f"has {len(value)} bytes, and Linux allows {_MAX_VARIABLE_BYTES} with the name; use a file"
     return None
 
 
@@ -366,7 +366,7 @@ def _validate_group_member(task: TaskInfo) -> Problem:
 def _validate_minimum_resources(executor: ExecutorInfo) -> Problem:
     """Require that the executor of a task group has the minimum of CPUs and memory, and some disk."""
     resources = resources_of(executor.resources)
-    for name, word, minimum in (("cpus", "CPUs", _LEAST_CPUS), ("mem", "memory", _LEAST_MEM_MB)):
+    for name, word, minimum in (("cpus", "CPUs", _MIN_EXECUTOR_CPUS), ("mem", "memory", _MIN_EXECUTOR_MEM_MB)):
         if resources.scalar(name) < minimum:
             amount = f"{resources.scalar(name):g}" if name in resources.names() else "None"
             unit = "MB" if name == "mem" else ""

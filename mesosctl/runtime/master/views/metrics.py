@@ -84,7 +84,7 @@ _KNOWN_COUNTERS = (
 
 Counters for things that this master does not have, such as event queues, always stay zero.
 """
-_MESSAGES = {
+_MESSAGE_NAME_BY_CALL = {
     Call.Type.ACKNOWLEDGE: "status_update_acknowledgement",
     Call.Type.ACKNOWLEDGE_OPERATION_STATUS: "operation_status_update_acknowledgement",
     Call.Type.DECLINE: "decline_offers",
@@ -206,7 +206,7 @@ def _collect_event_counters(state: State) -> Iterator[tuple[str, float]]:
     calls = Counter[str | None]()
     for framework in chain(state.frameworks.values(), state.completed.values()):
         calls.update({kind: count for (category, kind), count in framework.counters.items() if category == "calls"})
-    for call, name in _MESSAGES.items():
+    for call, name in _MESSAGE_NAME_BY_CALL.items():
         yield f"master/messages_{name}", calls[call]
     for name, counter_names in _MESSAGE_SUMS.items():
         yield f"master/messages_{name}", sum(state.counters[counter] for counter in counter_names)

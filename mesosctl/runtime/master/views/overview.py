@@ -21,7 +21,7 @@ from mesosctl.runtime.protocol.tasks import TaskState
 
 Json = dict[str, Any]
 
-_COUNTED = (
+_COUNTED_STATES = (
     TaskState.TASK_STAGING,
     TaskState.TASK_STARTING,
     TaskState.TASK_RUNNING,
@@ -120,4 +120,4 @@ class _TaskTally:
         """An ordered set of ids: for an agent the frameworks of its tasks, and for a framework their agents."""
 
     def to_json(self) -> Json:
-        return {state.value: self.states[state] for state in _COUNTED}
+        return {state.value: self.states[state] for state in _COUNTED_STATES}

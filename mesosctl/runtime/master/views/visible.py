@@ -22,7 +22,7 @@ from mesosctl.runtime.master.actions import (
 from mesosctl.runtime.master.records import Framework, MasterExecutor, MasterTask
 from mesosctl.runtime.master.state import State
 
-_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
+_VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
 def filter_state(state: State, permit: Permit) -> State:
@@ -32,7 +32,7 @@ def filter_state(state: State, permit: Permit) -> State:
     """
     acls = permit.acls
     # Permissive ACLs allow every action for which they have no rules.
-    everything_visible = acls is None or (acls.permissive and not any(action in acls.rules for action in _ACTIONS))
+    everything_visible = acls is None or (acls.permissive and not any(action in acls.rules for action in _VIEW_ACTIONS))
     if everything_visible:
         return state
 

@@ -13,7 +13,7 @@ import msgspec
 
 from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
 
-CRASHES = 3
+CRASHES_UNTIL_FAILURE = 3
 """A release has failed once one instance has crashed this many times in a row."""
 PATIENCE = 15.0
 """Seconds that any other symptom may last, beyond the time that instances need to start."""
@@ -38,7 +38,7 @@ def find_release_failure(
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:
-            has_failed = symptom.crashes >= CRASHES and symptom.at >= since
+            has_failed = symptom.crashes >= CRASHES_UNTIL_FAILURE and symptom.at >= since
         else:
             has_failed = symptom.seconds >= patience + _seconds_needed(symptom, grace)
         if has_failed:

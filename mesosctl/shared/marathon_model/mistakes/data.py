@@ -71,14 +71,14 @@ class DataBehindVips:
 
     def __init__(self, root: Group, with_volumes: Callable[[RunSpec], int]) -> None:
         self._root = root
-        self._with_volumes = with_volumes
+        self._count_instances_with_volumes = with_volumes
 
     def check_new_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
         """Yield a notice for each VIP that serves data and would also lead to a new, empty volume.
 
         `before` and `after` are the old and the new definition. `before` is None for a new app or pod.
         """
-        instances_with_volumes = self._with_volumes(before) if before and before.resident else 0
+        instances_with_volumes = self._count_instances_with_volumes(before) if before and before.resident else 0
         if not after.resident or after.instances <= instances_with_volumes:
             return
 
@@ -98,7 +98,7 @@ class DataBehindVips:
         """The ids of the apps and pods that have data behind each VIP."""
         holders: dict[str, list[str]] = {}
         for spec in collect_run_specs(self._root).values():
-            if spec.resident and self._with_volumes(spec):
+            if spec.resident and self._count_instances_with_volumes(spec):
                 for vip in _list_vips(spec):
                     holders.setdefault(vip, []).append(spec.id)
         return holders

@@ -20,9 +20,9 @@ from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name
 
 Json = dict[str, Any]
 
-_UNKNOWN = "is not a known field, and is ignored"
-_ADD_NETWORK = "add networks: [{mode: container/bridge}]"
-_COUNTS = ("replicas", "scale", "count")
+_UNKNOWN_FIELD_MESSAGE = "is not a known field, and is ignored"
+_ADD_NETWORK_ADVICE = "add networks: [{mode: container/bridge}]"
+_INSTANCE_COUNT_FIELDS = ("replicas", "scale", "count")
 """Names that other tools use for the number of instances."""
 
 
@@ -60,18 +60,25 @@ def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | No
         if equivalent and equivalent.field and equivalent.field in field.siblings:
             suggestion = equivalent.field
         return Notice(
-            Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(suggestion, ""), suggestion, is_typo=True
+            Code.UNKNOWN_FIELD,
+            field.pointer,
+            _UNKNOWN_FIELD_MESSAGE,
+            did_you_mean(suggestion, ""),
+            suggestion,
+            is_typo=True,
         )
 
     if equivalent is None:
-        return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
+        return Notice(
+            Code.NO_EFFECT, field.pointer, _UNKNOWN_FIELD_MESSAGE, "remove it, or begin its name with _ as a comment"
+        )
     code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
-    return Notice(code, field.pointer, _UNKNOWN, equivalent.advice, equivalent.field)
+    return Notice(code, field.pointer, _UNKNOWN_FIELD_MESSAGE, equivalent.advice, equivalent.field)
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
     """Return whether an unknown field only asks for what happens anyway. An empty or false value asks for nothing."""
-    if field.name in _COUNTS:
+    if field.name in _INSTANCE_COUNT_FIELDS:
         return spec is not None and field.value == spec.instances
     if field.name in ("restart", "restartPolicy"):
         return field.value in ("always", "Always", "unless-stopped")
@@ -82,7 +89,7 @@ def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
     """Yield notices for port settings that do not work as expected in an app that uses the host's network."""
     for field in _find_port_mapping_field(raw):
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
-        yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
+        yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK_ADVICE)
 
     # Without `requirePorts`, the numbers in `ports` are opened on the ingress (the cluster's load balancer), and the
     # task gets random ports in $PORT0, $PORT1 … An app that never reads those variables expects the numbers in `ports`.
@@ -90,7 +97,9 @@ def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
     if expects_fixed_ports:
         has_image = bool(app.container and app.container.docker)
         message = "are ports of the ingress, not of the task, which gets other ports in $PORT0, $PORT1 …"
-        fix = f"use container.portMappings, and {_ADD_NETWORK}" if has_image else "use $PORT0, or set requirePorts"
+        fix = (
+            f"use container.portMappings, and {_ADD_NETWORK_ADVICE}" if has_image else "use $PORT0, or set requirePorts"
+        )
         yield Notice(Code.DROPPED_FIELD if has_image else Code.NO_EFFECT, "/ports", message, fix)
 
 

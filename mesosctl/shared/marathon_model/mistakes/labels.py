@@ -40,11 +40,13 @@ from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
 from mesosctl.shared.marathon_model.mistakes.vocabulary import find_closest_name
 from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_faults
 
-_OF_MARATHON_LB = re.compile(
+_MARATHON_LB_ONLY_LABEL = re.compile(
     r"HAPROXY_[0-9]+_(SSL_CERT|BIND_(ADDR|OPTIONS)|USERLIST_HEAD|(HTTPS?_)?(GROUPED_)?(FRONTEND|BACKEND)_\w+)"
 )
 """Labels of marathon-lb that the ingress does not support, mostly templates. They are not misspelt."""
-_LABEL = re.compile(r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_.-]?|[_.-])(?P<end>[A-Z].*)", re.S)
+_LABEL_PARTS = re.compile(
+    r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_.-]?|[_.-])(?P<end>[A-Z].*)", re.S
+)
 """Splits a possibly misspelt label, such as `HAPROX-0-VHOST`, into its prefix, port index and ending."""
 _SYNONYMS = {
     **dict.fromkeys(("HOST", "HOSTS", "HOSTNAME", "DOMAIN", "URL", "VIRTUAL_HOST"), "VHOST"),
@@ -54,13 +56,13 @@ _SYNONYMS = {
     "HSTS": "USE_HSTS",
 }
 """Endings that people write in labels, and the real endings that they mean."""
-_VALUES = {
+_VALUES_BY_ENDING = {
     "MODE": ("tcp", "http"),
     "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
     "BACKEND_PROTOCOL": ("http1", "h2", "grpc"),
 }
 """The values to suggest, by the ending of a label."""
-_MOST_PARTNERS = 10
+_MAX_PARTNERS = 10
 """The most apps of the same deployment group with which an app is compared. Usually there is only one."""
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
@@ -107,7 +109,7 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
     )
     own_routes = {route.owner: route for route in compute_exposure(spec).routes}
 
-    for partner in islice(partners, _MOST_PARTNERS):
+    for partner in islice(partners, _MAX_PARTNERS):
         for partner_route in compute_exposure(partner).routes:
             if partner_route.owner not in own_routes:
                 continue
@@ -191,7 +193,7 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
     Without an ingress, only unknown labels and labels for missing ports are reported.
     """
     field = _format_label_field(problem.label)
-    is_marathon_lb_label = _OF_MARATHON_LB.fullmatch(problem.label)
+    is_marathon_lb_label = _MARATHON_LB_ONLY_LABEL.fullmatch(problem.label)
 
     if problem.fault is LabelFault.NO_SUCH_PORT:
         suggestion = _guess_label(app, problem.label)
@@ -240,7 +242,7 @@ def _is_ingress_label(name: str) -> bool:
 def _guess_label(app: App, name: str) -> str | None:
     """Return the ingress label that `name` was probably meant to be, or None."""
     # A label can have any length, so only its beginning is compared.
-    match = _LABEL.fullmatch(name[:100].upper().strip())
+    match = _LABEL_PARTS.fullmatch(name[:100].upper().strip())
     if not match or not find_closest_name(match["prefix"], ["HAPROXY"]):
         return None
 
@@ -291,7 +293,7 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
     if ending == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
         return None  # not a typo: the ingress cannot use TLS towards the tasks, so no valid value would do
 
-    valid_values = _VALUES.get(ending, ("true", "false"))
+    valid_values = _VALUES_BY_ENDING.get(ending, ("true", "false"))
     suggestion = find_closest_name(value, valid_values)
     if not suggestion:
         # In a short word, swapped letters such as `ture` are too big a difference for `find_closest_name`.

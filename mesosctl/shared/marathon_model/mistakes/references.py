@@ -23,15 +23,15 @@ from mesosctl.shared.marathon_model.secrets import secret_uses
 _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
 _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_][A-Z0-9_]*)\)")
 """Matches a variable in the syntax that Compose or Kubernetes would substitute."""
-_IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
+_VARIABLE_IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
 """Matches a variable of a shell, or of a template such as Helm's. No valid image name contains such a variable."""
-_OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
+_STANDARD_VARIABLE = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
 """Matches the beginning of the environment variables that every task gets."""
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
-_IF_A_JOB = "no app can wait for a job: if it is one, run it first with mesosctl job run"
-_LONGEST_WORD = 500
+_JOB_DEPENDENCY_ADVICE = "no app can wait for a job: if it is one, run it first with mesosctl job run"
+_MAX_SEARCHED_LENGTH = 500
 """The most characters of an image name or a value in `env` that are searched for a variable."""
-_MOST_CANDIDATES = 200
+_MAX_CANDIDATES = 200
 """The most ids in one group with which a missing dependency is compared."""
 
 
@@ -159,11 +159,11 @@ def _check_env_placeholders(app: App) -> Iterator[Notice]:
     for name, value in app.env.items():
         if not isinstance(value, str):
             continue
-        is_one_word = len(value.split(maxsplit=1)) == 1 and len(value) <= _LONGEST_WORD
+        is_one_word = len(value.split(maxsplit=1)) == 1 and len(value) <= _MAX_SEARCHED_LENGTH
         match = _PLACEHOLDER.search(value) if is_one_word else _PLACEHOLDER.fullmatch(value)
         if match:
             variable = match[1] or match[2]
-            task_has_variable = _OF_EVERY_TASK.match(variable) or (variable in app.env and variable != name)
+            task_has_variable = _STANDARD_VARIABLE.match(variable) or (variable in app.env and variable != name)
             code = Code.NO_EFFECT if task_has_variable else Code.UNKNOWN_REFERENCE
             message = f"reaches the task as it is written: {variable} is not substituted"
             yield Notice(code, f"/env({name})", message, "write the value, use a secret, or set it in cmd")
@@ -172,7 +172,7 @@ def _check_env_placeholders(app: App) -> Iterator[Notice]:
 def _check_image_name(app: App) -> Iterator[Notice]:
     """Yield a notice if the Docker image's name contains a variable, or ends as if a variable had been empty."""
     docker = app.container.docker if app.container else None
-    if docker and (match := _IN_IMAGE.search(docker.image[:_LONGEST_WORD])):
+    if docker and (match := _VARIABLE_IN_IMAGE.search(docker.image[:_MAX_SEARCHED_LENGTH])):
         message = f"cannot be pulled: {match[0]} is not substituted"
         fix = "write the value, or substitute it first, with envsubst or sed"
         yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", message, fix)
@@ -210,7 +210,7 @@ def _check_dependencies(app: App, root: Group) -> Iterator[Notice]:
             suggestion = _find_similar_id(id, app, root)
             code = Code.UNKNOWN_REFERENCE if suggestion else Code.NO_EFFECT
             message = f"lists {id}, which does not exist, so the app does not wait for it"
-            yield Notice(code, "/dependencies", message, did_you_mean(suggestion, _IF_A_JOB), suggestion)
+            yield Notice(code, "/dependencies", message, did_you_mean(suggestion, _JOB_DEPENDENCY_ADVICE), suggestion)
 
 
 def _find_similar_id(id: str, app: App, root: Group) -> str | None:
@@ -219,7 +219,7 @@ def _find_similar_id(id: str, app: App, root: Group) -> str | None:
     The search covers the group of the missing id, the app's own group, and the root group, in that order.
     """
     for group in filter(None, (find_group(root, parent(id)), find_group(root, parent(app.id)), root)):
-        neighbours = islice(chain(group.apps, group.pods), _MOST_CANDIDATES)
+        neighbours = islice(chain(group.apps, group.pods), _MAX_CANDIDATES)
         ids_by_name = {posixpath.basename(other): other for other in neighbours if other != app.id}
         if closest_name := find_closest_name(posixpath.basename(id), ids_by_name):
             return ids_by_name[closest_name]

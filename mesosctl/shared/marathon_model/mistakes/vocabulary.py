@@ -12,9 +12,9 @@ from typing import NamedTuple
 
 from mesosctl.shared.marathon_model.field_table import TABLES, Implemented, Kind
 
-_SIMILAR = 0.8
+_MIN_SIMILARITY = 0.8
 """How similar a name must be to a known one to count as a typo, from 0 to 1."""
-_LONGEST_NAME = 200
+_MAX_NAME_LENGTH = 200
 
 
 class Equivalent(NamedTuple):
@@ -39,13 +39,13 @@ def _map_names(names: str, field: str | None, how: str = "") -> dict[str, Equiva
 
 def _normalize_name(name: str) -> str:
     """Return a name in a form in which `health_check`, `health-check` and `HealthCheck` are equal."""
-    return name[:_LONGEST_NAME].lower().replace("_", "").replace("-", "").strip()
+    return name[:_MAX_NAME_LENGTH].lower().replace("_", "").replace("-", "").strip()
 
 
-_DOCKER_OPTION = "Each is an option of docker run: {key: NAME, value: VALUE}."
-_BRIDGE = "It also needs networks: [{mode: container/bridge}]."
+_DOCKER_OPTION_ADVICE = "Each is an option of docker run: {key: NAME, value: VALUE}."
+_BRIDGE_ADVICE = "It also needs networks: [{mode: container/bridge}]."
 # Each row of these tables has the names that other tools use, Marathon's field for them (or None), and advice.
-_OF_ANY_TOOL: dict[str, Equivalent] = {
+_COMMON_EQUIVALENTS: dict[str, Equivalent] = {
     **_map_names("memory ram mem_limit mem_reservation", "mem", "It is a number of MB."),
     **_map_names("cpu cpu_count cpu_shares cpu_quota cores", "cpus", "It is a number of cores, such as 0.5."),
     **_map_names("environment envs variables", "env", "It is an object of names and values."),
@@ -61,15 +61,15 @@ _OF_ANY_TOOL: dict[str, Equivalent] = {
         "spec template metadata apiVersion services", None, "translate the file; docs/migrating.md has a table"
     ),
 }
-_OF_APPS: dict[str, Equivalent] = {
-    **_OF_ANY_TOOL,
+_APP_EQUIVALENTS: dict[str, Equivalent] = {
+    **_COMMON_EQUIVALENTS,
     **_map_names("replicas replicaCount scale count", "instances"),
     **_map_names("deploy", None, "set instances, cpus, mem and constraints at the top of the definition"),
     **_map_names(
         "resources requests limits", None, "set cpus and mem (in MB); a higher limit goes into resourceLimits"
     ),
     **_map_names("entrypoint", "cmd", "It replaces the image's entry point, and is run by a shell."),
-    **_map_names("port expose", "container.portMappings", _BRIDGE),
+    **_map_names("port expose", "container.portMappings", _BRIDGE_ADVICE),
     **_map_names("volume volumeMounts mounts volumes_from volumeClaimTemplates storage", "container.volumes"),
     **_map_names("depends_on links needs", "dependencies"),
     **_map_names("livenessProbe startupProbe health", "healthChecks"),
@@ -86,22 +86,22 @@ _OF_APPS: dict[str, Equivalent] = {
         "working_dir workdir hostname cap_add cap_drop devices dns dns_search extra_hosts init ipc logging pid "
         "read_only security_opt shm_size stop_signal sysctls tmpfs ulimits",
         "container.docker.parameters",
-        _DOCKER_OPTION,
+        _DOCKER_OPTION_ADVICE,
     ),
 }
-_OF_PORTS = {
+_PORT_EQUIVALENTS = {
     **_map_names("port target targetPort", "containerPort"),
     **_map_names("published nodePort", "hostPort", "For a port of the ingress, set servicePort."),
 }
-_OF_PARTS_OF_APPS: dict[str, dict[str, Equivalent]] = {
-    "container.portMappings": _OF_PORTS,
-    "container.docker.portMappings": _OF_PORTS,
-    "portDefinitions": _map_names("containerPort hostPort target targetPort", "container.portMappings", _BRIDGE),
+_APP_EQUIVALENTS_BY_PATH: dict[str, dict[str, Equivalent]] = {
+    "container.portMappings": _PORT_EQUIVALENTS,
+    "container.docker.portMappings": _PORT_EQUIVALENTS,
+    "portDefinitions": _map_names("containerPort hostPort target targetPort", "container.portMappings", _BRIDGE_ADVICE),
     "container.docker": {
         **_map_names("tag", "image", "The tag is a part of it, as in nginx:1.27."),
-        **_map_names("ports", "container.portMappings", _BRIDGE),
+        **_map_names("ports", "container.portMappings", _BRIDGE_ADVICE),
     },
-    "container": _map_names("ports", "portMappings", _BRIDGE),
+    "container": _map_names("ports", "portMappings", _BRIDGE_ADVICE),
     "container.volumes": {
         **_map_names("mountPath target", "containerPath"),
         **_map_names("source subPath", "hostPath"),
@@ -124,8 +124,8 @@ _OF_PARTS_OF_APPS: dict[str, dict[str, Equivalent]] = {
     "fetch": _map_names("url", "uri"),
 }
 """Equivalents that apply only inside one part of an app, by the path of that part."""
-_OF_PODS: dict[str, Equivalent] = {
-    **_OF_ANY_TOOL,
+_POD_EQUIVALENTS: dict[str, Equivalent] = {
+    **_COMMON_EQUIVALENTS,
     **_map_names("replicas count", "scaling.instances"),
     **_map_names("env", "environment"),
     **_map_names("command cmd args entrypoint", "exec.command", "It belongs to a container, and has shell or argv."),
@@ -135,15 +135,15 @@ _OF_PODS: dict[str, Equivalent] = {
     **_map_names("nodeSelector affinity", "scheduling.placement.constraints"),
     **_map_names("dependencies depends_on", None, "a pod has none; give them to its group"),
 }
-_OF_JOBS: dict[str, Equivalent] = {
-    **_OF_ANY_TOOL,
+_JOB_EQUIVALENTS: dict[str, Equivalent] = {
+    **_COMMON_EQUIVALENTS,
     **_map_names("image container", "run.docker.image"),
     **_map_names("schedule cron", "schedules", "It is a list: [{id: nightly, cron: '0 3 * * *'}]."),
     **_map_names("restartPolicy backoffLimit", "run.restart"),
     **_map_names("fetch uris", "run.artifacts"),
     **_map_names("suspend", "enabled", "It belongs to the schedule."),
 }
-_DESCRIPTIVE = frozenset({"name", "id", "version", "kind"})
+_DESCRIPTIVE_FIELDS = frozenset({"name", "id", "version", "kind"})
 """Fields that are never reported as misplaced. They are valid somewhere, but people also add them as mere notes."""
 
 
@@ -153,7 +153,7 @@ def find_closest_name(name: str, known: Iterable[str]) -> str | None:
     import difflib
 
     by_normalized_name = {_normalize_name(candidate): candidate for candidate in known}
-    matches = difflib.get_close_matches(_normalize_name(name), by_normalized_name, n=1, cutoff=_SIMILAR)
+    matches = difflib.get_close_matches(_normalize_name(name), by_normalized_name, n=1, cutoff=_MIN_SIMILARITY)
     return by_normalized_name[matches[0]] if matches else None
 
 
@@ -164,10 +164,10 @@ def find_equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
     guess.
     """
     normalized = _normalize_name(name)
-    if kind == "app" and normalized in _OF_PARTS_OF_APPS.get(within, ()):
-        return _OF_PARTS_OF_APPS[within][normalized]
+    if kind == "app" and normalized in _APP_EQUIVALENTS_BY_PATH.get(within, ()):
+        return _APP_EQUIVALENTS_BY_PATH[within][normalized]
 
-    foreign_fields = _OF_PODS if kind == "pod" else _OF_APPS
+    foreign_fields = _POD_EQUIVALENTS if kind == "pod" else _APP_EQUIVALENTS
     if kind == "group":
         is_app_field = normalized in foreign_fields or normalized in _index_field_paths("app")
         return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_app_field else None
@@ -184,7 +184,7 @@ def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
     """
     if suggestion := find_closest_name(name, siblings):
         return Equivalent(suggestion).advice
-    equivalent = _OF_JOBS.get(_normalize_name(name))
+    equivalent = _JOB_EQUIVALENTS.get(_normalize_name(name))
     return equivalent.advice if equivalent else ""
 
 
@@ -205,6 +205,6 @@ def _index_field_paths(kind: Kind) -> dict[str, str]:
         for depth, name in enumerate(segments, 1):
             known_path = shortest_paths.get(_normalize_name(name))
             is_shortest = known_path is None or depth <= known_path.count(".")
-            if is_shortest and name not in _DESCRIPTIVE:
+            if is_shortest and name not in _DESCRIPTIVE_FIELDS:
                 shortest_paths[_normalize_name(name)] = ".".join(segments[:depth])
     return shortest_paths
