@@ -36,7 +36,7 @@ CALLS_OUTSIDE_SANDBOXES = {
     # It opens only directories, and follows no link.
     "agent/trees": {"os.open(name, _AS_DIRECTORY", "os.open('..', _AS_DIRECTORY", "open(f'/proc/self/fdinfo/"},
     "agent/volume_owner": {"os.open(name, os.O_PATH | os.O_NOFOLLOW"},  # it can neither block nor read
-    "executor/agent_link": {"open(environment[TLS_NOW]"},
+    "executor/agent_link": {"open(environment[TLS_FILE_VARIABLE]"},
     "executor/fork_server": {"os.open(os.devnull", "os.chdir(sandbox)"},
 }
 
