@@ -1,14 +1,16 @@
 """Parses JSON into Mesos messages as leniently as Apache Mesos does, with the same error messages.
 
 `codec.py` falls back on this parser when its strict decoder refuses a body. Mesos accepts null for an unset field,
-numbers and booleans inside strings, and a single value instead of a list. It drops unknown values of optional enums.
+numbers and booleans inside strings, and a single value instead of a list. Mesos also drops unknown values of optional
+enums.
 
 Parsing has three steps, so that errors are found in the same order as in Mesos. First the fields are converted, in the
 order of their names, into a "draft" of nested dicts. Then all missing required fields are reported together. Finally
-the structs are built from the draft.
+the message objects are built from the draft.
 
-`fields` describes the fields of a message class. A `Field` has a `label` (required, optional, repeated or map), a
-`kind` (message, enum, or a scalar type such as int32), and for a message or an enum, its class as `type`.
+The imported function `fields` returns a `Field` for each field of a message class. A `Field` has a `label` (required,
+optional, repeated or map) and a `kind` (message, enum, or a scalar type such as int32). If the field holds a message or
+an enum, `Field.type` is the class of that message or enum.
 """
 
 from __future__ import annotations
@@ -86,9 +88,9 @@ def _refuse_constant(constant: str) -> NoReturn:
 
 
 def _make_draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
-    """Return the converted values of a message's fields, by name. Unknown fields are ignored.
+    """Return the draft of a message: a dict with the converted value of each field, by the field's name.
 
-    A nested message becomes a dict of the same kind.
+    Unknown fields are ignored. A nested message becomes a nested draft.
     """
     fields_by_name = {field.name: field for field in fields(message)}
     draft: dict[str, Any] = {}
@@ -112,16 +114,17 @@ def _convert_map(field: Field, value: Any) -> dict[str, Any]:
         return {}
     if not isinstance(value, dict):
         raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
-    # Protobuf treats a map as a list of entries, in which the value is field 2.
+    # Protobuf treats a map as a list of entries with a key (field 1) and a value (field 2). Convert each value as if it
+    # were that second field.
     value_field = Field(name="value", number=2, label="optional", kind=field.kind, type=field.type)
     return {key: converted for key in sorted(value) for converted in _convert_values(value_field, value[key])}
 
 
 def _convert_values(field: Field, value: Any) -> Iterator[Any]:
-    """Yield the converted values that one JSON value gives a field: none for null, and several for an array.
+    """Convert a field's JSON value, and yield the results: nothing for null, and each element for an array.
 
-    An unknown enum value yields nothing, unless the field is required. Raise DecodeError if the JSON type does not fit
-    the field.
+    An unknown enum value yields nothing. Raise DecodeError if that enum field is required, or if the JSON type does not
+    fit the field.
     """
     if value is None:
         return
@@ -177,7 +180,7 @@ def _convert_bool(field: Field, value: Any) -> bool:
 
 
 def _convert_number(field: Field, value: Any) -> int | float:
-    """Return the value for a numeric field, from a JSON number or from a string that contains one.
+    """Return the value for a numeric field, from a JSON number or from a quoted number such as `"12"`.
 
     A fraction is truncated for an integer field. Raise DecodeError if the number is out of the field's range.
     """
@@ -216,7 +219,10 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
 
 
 def _find_missing_fields(message: type[WireMessage], draft: dict[str, Any], path: str) -> Iterator[str]:
-    """Yield the path of each required field that a draft lacks: first its own, then those of nested messages."""
+    """Yield the path of each required field that a draft lacks, such as `tasks[0].name`.
+
+    The message's own fields come first, and then the fields of nested messages. `prefix` is the path of the message.
+    """
     for field in fields(message):
         if field.label == "required" and field.name not in draft:
             yield f"{path}{field.name}"
@@ -236,7 +242,7 @@ def _find_missing_fields(message: type[WireMessage], draft: dict[str, Any], path
 
 
 def _build_message(message: type[M], draft: dict[str, Any]) -> M:
-    """Create the message's struct, and those nested in it, from a complete draft."""
+    """Create a message object, including its nested messages, from a draft that has all required fields."""
     values: dict[str, Any] = {}
     for field in fields(message):
         if field.name in draft:

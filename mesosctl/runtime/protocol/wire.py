@@ -1,4 +1,4 @@
-"""The base classes and number types with which the Mesos messages in this package are defined.
+"""Base classes and integer types for defining the Mesos messages in this package.
 
 Mesos speaks both JSON and protobuf, and one class defines a message for both. A field is written as
 `name: Annotated[type, number]`, where `name` is its name in JSON and `number` is its protobuf field number. The type
@@ -10,8 +10,8 @@ and the default say what kind of field it is:
 - `dict[str, X]` is a protobuf map.
 - `= written(value)` is a default that appears in the JSON even if the field was never set, as it does in Mesos.
 
-Other fields that are not set are left out of the encoding. Messages are immutable, so they can be shared, and
-`msgspec.structs.replace` makes a changed copy. The encoders and decoders inspect a message class with `fields`.
+Without `written`, a field that is not set is left out of the encoding. Messages are immutable, so they can be shared,
+and `msgspec.structs.replace` makes a changed copy. The encoders and decoders call `fields` to inspect a message class.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _KIND_BY_TYPE: dict[Any, Kind] = {str: "string", bytes: "bytes", bool: "bool", f
 class WireMessage(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     """The base class of all messages.
 
-    It is safe to exempt them from garbage collection (`gc=False`), because a message is a tree and has no cycles.
+    A message is a tree and has no reference cycles, so Python's garbage collector need not track it (`gc=False`).
     """
 
 
@@ -71,14 +71,17 @@ class WireEnum(StrEnum):
 
 
 def written(value: T) -> T:
-    """Declare a field's default, such that the field is written to JSON even when it has that value."""
-    # msgspec leaves out only plain defaults. One that comes from a factory is written.
+    """Declare a default for a field, and have the field written to JSON even when it has that default value."""
+    # `omit_defaults` makes msgspec leave out plain defaults only. A default that comes from a factory is written.
     return msgspec.field(default_factory=lambda: value)
 
 
 @dataclass(frozen=True)
 class Field:
-    """The description of one field of a message class. For a message or an enum, `type` is its class."""
+    """The description of one field of a message class.
+
+    If the field holds a message or an enum, `type` is the class of that message or enum.
+    """
 
     name: str
     number: int
@@ -117,7 +120,8 @@ def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     value_type, *metadata, number = get_args(annotation)
     label: Label = "required" if required else "optional"
 
-    # The container around the value's type, if any, determines the label.
+    # The label is different if the value's type is wrapped in `tuple[X, ...]` or `dict[str, X]`. Unwrap these, and `X |
+    # None`, to get X.
     origin = get_origin(value_type)
     if origin is tuple:
         label, value_type = "repeated", get_args(value_type)[0]
@@ -126,8 +130,9 @@ def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     elif origin in (Union, types.UnionType):
         value_type = next(option for option in get_args(value_type) if option is not type(None))
 
-    # An integer type such as `UInt32` is itself annotated, and its last annotation is its kind. If the field is just
-    # such an integer, `Annotated` has merged the two lists, and `metadata` has those annotations already.
+    # An integer type such as `UInt32` is itself an `Annotated`, whose last annotation is the kind ("uint32"). Inside a
+    # tuple, a dict or a union, it still has to be unpacked here. In a plain `Annotated[UInt32, 1]`, Python has
+    # flattened the nested `Annotated`, so the kind is in `metadata` already.
     if get_origin(value_type) is Annotated:
         value_type, *metadata = get_args(value_type)
     if metadata:

@@ -1,10 +1,15 @@
 """`Resources`, an immutable collection of Mesos resources that can be added, subtracted and filtered.
 
-The master, the agent and Marathon use it for their accounting. It maps each "kind" to an amount. A kind is a resource's
-name together with everything that keeps two resources from being added, such as a reservation (see `kinds.py`). An
-amount is a number in thousandths, ranges such as ports, or a set (see `amounts.py`).
+The master, the agent and Marathon use this class for their accounting. It maps each "kind" to an amount:
 
-The functions at the end condense resources into the flat form that Mesos' older HTTP endpoints show.
+- A kind is a resource's name plus every property that keeps two resources from being added (see `kinds.py`). For
+  example, unreserved CPUs and CPUs that are reserved for a role are two kinds.
+- An amount is a scalar, `Ranges` of integers such as ports, or a set of `Items` (see `amounts.py`). A scalar is an int
+  that counts thousandths, so 1.5 CPUs are 1500.
+
+A reservation can have several levels: a reservation for the role `eng` can be refined to `eng/web`.
+
+The functions at the end condense resources into the totals by name that Mesos' older HTTP endpoints show.
 """
 
 from __future__ import annotations
@@ -30,9 +35,9 @@ class Resources:
 
     @classmethod
     def from_messages(cls, resources: Iterable[Resource]) -> Resources:
-        """Validate and add up `Resource` messages, whichever form their reservations are written in.
+        """Validate and add up `Resource` messages. Both the older and the newer format of reservations are accepted.
 
-        Raise ResourcesError, naming the resource, if one is invalid.
+        If a resource is invalid, raise a ResourcesError that names the resource.
         """
         amounts: dict[ResourceKind, Amount] = {}
         for resource in resources:
@@ -47,7 +52,7 @@ class Resources:
 
     @classmethod
     def total(cls, parts: Iterable[Resources]) -> Resources:
-        """Return the sum of the parts. For thousands of them, the built-in `sum` would take ten times as long."""
+        """Return the sum of the parts. With thousands of parts, the built-in `sum` would take ten times as long."""
         amounts: dict[ResourceKind, Amount] = {}
         for part in parts:
             for kind, amount in part.items():
@@ -61,9 +66,10 @@ class Resources:
         return cls.from_messages(text.parse(flag, default_role))
 
     def to_messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
-        """Return the resources as `Resource` messages, with their reservations written in the given form.
+        """Return the resources as `Resource` messages. `form` selects the format in which reservations are written.
 
-        Raise ResourcesError if the form is SIMPLE and a reservation has several levels, which that form cannot express.
+        SIMPLE is Mesos' older format, which cannot express a reservation with several levels. Raise ResourcesError if
+        such a reservation would have to be written as SIMPLE.
         """
         return tuple(kinds.make_message(kind, amount, form) for kind, amount in self._amounts.items())
 
@@ -91,7 +97,7 @@ class Resources:
         return _wrap_amounts(amounts)
 
     def __sub__(self, other: Resources) -> Resources:
-        """Subtract resources, ignoring those that are not present.
+        """Subtract resources. Anything in `other` that this collection lacks is ignored.
 
         An indivisible resource, such as a persistent volume, is only removed if its whole amount is subtracted.
         """
@@ -144,9 +150,9 @@ class Resources:
         return self._group_by(lambda kind: kind.role)
 
     def select_checkpointed(self) -> Resources:
-        """Return the dynamic reservations and persistent volumes.
+        """Return the resources that an agent must save ("checkpoint") on its disk.
 
-        An agent must save ("checkpoint") these on its disk, unless they belong to a resource provider.
+        These are the dynamic reservations and the persistent volumes, except those that belong to a resource provider.
         """
         return self.filter(lambda kind: kind.provider is None and (kind.dynamic or kind.volume))
 
@@ -165,7 +171,7 @@ class Resources:
     # Allocation.
 
     def allocations(self) -> dict[str, Resources]:
-        """Return the resources by the role that they are allocated to, without unallocated ones."""
+        """Return the allocated resources, by the role that they are allocated to."""
         return self._group_by(lambda kind: kind.allocated)
 
     def allocated_to(self, role: str) -> Resources:
@@ -181,7 +187,7 @@ class Resources:
         return self._map_kinds(lambda kind: kinds.with_reservations(kind, ()))
 
     def pop_reservation(self) -> Resources:
-        """Return the resources without their last level of reservation. Each of them must be reserved."""
+        """Return the resources without their last level of reservation. Every resource must be reserved."""
         return self._map_kinds(lambda kind: kinds.with_reservations(kind, kind.reservations[:-1]))
 
     def without_volumes(self) -> Resources:
@@ -189,7 +195,9 @@ class Resources:
         amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             if kind.volume:
-                amount = kind.quantity(amount)  # for a shared volume, its size instead of the number of copies
+                # The amount of a shared volume counts how many copies of the volume are held. Use the volume's size
+                # instead.
+                amount = kind.quantity(amount)
                 kind = kinds.without_volume(kind)
             amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount
         return _wrap_amounts(amounts)
@@ -239,7 +247,7 @@ class Resources:
         return _wrap_amounts(amounts)
 
     def _group_by(self, key: Callable[[ResourceKind], str | None]) -> dict[str, Resources]:
-        """Split the resources by `key(kind)`, leaving out those for which it is None."""
+        """Group the resources by `key(kind)`. A resource whose key is None is left out."""
         groups: dict[str, dict[ResourceKind, Amount]] = {}
         for kind, amount in self._amounts.items():
             if (group := key(kind)) is not None:

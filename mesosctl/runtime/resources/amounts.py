@@ -19,11 +19,11 @@ from mesosctl.runtime.protocol.resources import Value
 
 
 class ResourcesError(ValueError):
-    """Resources are malformed, or an operation needs resources that are missing. The message is worded as in Mesos."""
+    """Resources are malformed, or an operation needs resources that are missing. The error's text follows Mesos'."""
 
 
 SCALAR_LIMIT = 2**63 / 1000
-"""The bound on a scalar, because Mesos stores its thousandths in a signed 64-bit integer."""
+"""The upper limit of a scalar's value. Mesos stores the value, in thousandths, in a signed 64-bit integer."""
 
 
 def to_thousandths(value: float) -> int:
@@ -49,7 +49,10 @@ class Ranges:
 
     @classmethod
     def from_bounds(cls, bounds: Iterable[tuple[int, int]]) -> Ranges:
-        """Create ranges from pairs of first and last value in any order, joining those that overlap or touch."""
+        """Create ranges from pairs of a first and a last value, and join ranges that overlap or touch.
+
+        The pairs need not be sorted.
+        """
         joined: list[tuple[int, int]] = []
         for begin, end in sorted(bounds):
             # Extend the previous range if this one overlaps or touches it.
@@ -60,7 +63,7 @@ class Ranges:
         return cls(tuple(joined))
 
     def __add__(self, other: Ranges) -> Ranges:
-        # This shortcut is common, because most agents have the same range of ports.
+        # Equal ranges need no joining. This case is common, because most agents have the same range of ports.
         if self.bounds == other.bounds:
             return self
         return Ranges.from_bounds(self.bounds + other.bounds)
@@ -94,7 +97,7 @@ class Ranges:
 
 @dataclass(frozen=True, slots=True)
 class Items:
-    """The amount of a resource that is a set. It keeps the names in their original order, but equality ignores that."""
+    """A set of names, as the amount of a resource. The names keep their order, but `==` ignores the order."""
 
     names: tuple[str, ...] = ()
 
@@ -145,8 +148,8 @@ def covers(left: Amount, right: Amount) -> bool:
 class Quantities(dict[str, int]):
     """Amounts of scalar resources in thousandths, by name.
 
-    Every amount is above zero, and a missing name means zero. To keep it so, change an instance only with `add` and
-    `take`.
+    Every amount is above zero, and a missing name means zero. To preserve this rule, change an instance only with `add`
+    and `subtract`.
     """
 
     @classmethod
@@ -179,7 +182,7 @@ class Quantities(dict[str, int]):
         return all(self.get(name, 0) >= amount for name, amount in other.items())
 
     def to_floats(self) -> dict[str, float]:
-        """Return the amounts in their normal units, as JSON bodies have them."""
+        """Return the amounts in their normal units instead of thousandths, for use in JSON."""
         return {name: amount / 1000 for name, amount in self.items()}
 
     def __str__(self) -> str:

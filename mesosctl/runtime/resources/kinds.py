@@ -1,10 +1,11 @@
 """Splits a Mesos `Resource` message into a kind and an amount, and converts these back to a message or to text.
 
 The kind is everything about a resource except how much of it there is: its name, its reservations, the role that it is
-allocated to, and so on. Two resources can be added only if their kinds are equal.
+allocated to, and so on. Two resources can be added only if their kinds are equal. The amount is a scalar (an int that
+counts thousandths), `Ranges` of integers, or a set of `Items`.
 
-Reservations form a stack, because a reservation for the role `eng` can be "refined" to one for `eng/web`. Mesos has an
-older and a newer way to write them in a message, which `Form` lists.
+A resource's reservations form a stack, because a reservation for the role `eng` can be "refined" to the role `eng/web`.
+Mesos has an older and a newer way to write reservations in a message: see `Form`.
 """
 
 from __future__ import annotations
@@ -28,11 +29,17 @@ class Form(Enum):
     """The way in which a resource's reservations are written in a message."""
 
     REFINED = auto()
-    """The whole stack, in `reservations`. Used by master and agents, and for frameworks with RESERVATION_REFINEMENT."""
+    """The whole stack, in the field `reservations`.
+
+    The master and the agents use this form, and so do frameworks with the capability RESERVATION_REFINEMENT.
+    """
     SIMPLE = auto()
     """The older fields `role` and `reservation`, which can express only one level. Used for other frameworks."""
     ENDPOINT = auto()
-    """Both of the above, as far as possible. Used in the operator API and the older HTTP endpoints."""
+    """The field `reservations`, and also the older fields unless the stack has several levels.
+
+    The operator API and the older HTTP endpoints use this form.
+    """
 
 
 class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
@@ -41,12 +48,16 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
     name: str
     type: Value.Type
     allocated: str | None = None
-    """The role it is allocated to."""
+    """The role that the resource is allocated to."""
     reservations: tuple[Reservation, ...] = ()
     disk: Disk | None = None
     revocable: bool = False
     shared: int | None = None
-    """For a shared volume, its size in thousandths. The amount of such a volume counts its copies instead."""
+    """The size of a shared volume in thousandths, or None for any other resource.
+
+    Several tasks can use a shared volume at once, and Mesos accounts for each use as a "copy" of the volume. The amount
+    of a shared volume is the number of copies, so the size has to be stored here.
+    """
     provider: str | None = None
     """The id of the resource provider, if the resource does not come from the agent itself."""
 
@@ -57,17 +68,19 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
 
     @property
     def dynamic(self) -> bool:
-        """Whether its last reservation is dynamic: made by a framework or an operator, and not by the agent's flags."""
+        """Whether the last reservation is dynamic: made by a framework or an operator, and not by the agent's flags."""
         return bool(self.reservations) and self.reservations[-1].type is _DYNAMIC
 
     @property
     def volume(self) -> bool:
-        """Whether it is a persistent volume."""
         return self.disk is not None and self.disk.persistence is not None
 
     @property
     def is_indivisible(self) -> bool:
-        """Whether it cannot be split: persistent volumes, mounts, block devices and raw disks with an id."""
+        """Whether the resource cannot be split.
+
+        This applies to mounts, block devices, raw disks with an id, and persistent volumes that are not shared.
+        """
         if self.disk is None or self.shared is not None:
             return False
         if self.disk.persistence is not None:
@@ -99,7 +112,10 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
 
 @lru_cache(maxsize=65536)
 def _intern_kind(kind: ResourceKind) -> ResourceKind:
-    """Return the same object for all equal kinds, because a dictionary finds an identical key without comparing it."""
+    """Return the same object for all equal kinds.
+
+    This speeds up dictionary lookups: if a key is the very same object, Python does not compare its fields.
+    """
     return kind
 
 
@@ -115,6 +131,7 @@ def with_reservations(kind: ResourceKind, reservations: tuple[Reservation, ...])
 def without_volume(kind: ResourceKind) -> ResourceKind:
     """Return the kind of the disk space that a persistent volume was made from."""
     assert kind.disk is not None
+    # Ordinary disk space has no `disk` field at all. Only a disk with a `source`, such as a mount, keeps the field.
     disk = msgspec.structs.replace(kind.disk, persistence=None, volume=None) if kind.disk.source else None
     return msgspec.structs.replace(kind, disk=disk, shared=None)
 

@@ -21,15 +21,19 @@ _Type = Offer.Operation.Type
 
 
 class Conversion(NamedTuple):
-    """A change that replaces the resources `consumed` by `converted`."""
+    """A change that replaces the resources `consumed` by the resources `converted`."""
 
     consumed: Resources
     converted: Resources
     last_copy: bool = False
-    """Whether no further copy of `consumed` may exist. It is set for destroying a shared volume."""
+    """Whether the conversion fails if another copy of `consumed` would remain.
+
+    Each user of a shared volume holds a copy of the volume. DESTROY sets this, so that it cannot destroy a shared
+    volume that is still in use.
+    """
 
     def apply(self, resources: Resources) -> Resources:
-        """Return the resources after the conversion. Raise ResourcesError if they do not contain what it consumes."""
+        """Return the resources after the conversion. Raise ResourcesError if they do not contain `consumed`."""
         if not resources.contains(self.consumed):
             raise ResourcesError(f"{resources} does not contain {self.consumed}")
         rest = resources - self.consumed
@@ -52,9 +56,10 @@ def apply_conversions(resources: Resources, conversions: Iterable[Conversion]) -
 
 
 def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Resource]) -> Resources:
-    """Return an agent's configured resources with its saved dynamic reservations and persistent volumes applied.
+    """Return an agent's configured resources, after applying the reservations and volumes that the agent has saved.
 
-    Raise ResourcesError if those do not fit into the resources.
+    `checkpointed` lists those dynamic reservations and persistent volumes. Raise ResourcesError if they do not fit into
+    `resources`.
     """
     total = Resources.from_messages(resources)
     for resource in checkpointed:
@@ -66,17 +71,18 @@ def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Res
 def strip_claims(resources: Resources) -> Resources:
     """Return the resources as they were before they were allocated, reserved dynamically or made into volumes."""
     base = resources.to_unallocated().without_volumes()
-    # Remove the dynamic reservations, one level at a time.
+    # Remove the dynamic reservations. A reservation can have several levels (`eng`, then `eng/web`), and each pass
+    # removes one. No volumes are left by now, so `select_checkpointed` returns only dynamically reserved resources.
     while reserved := base.select_checkpointed():
         base = base - reserved + reserved.pop_reservation()
     return base
 
 
 def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
-    """Return an agent's resources, enlarged just enough to contain what the resources `held` were made from.
+    """Return an agent's `resources`, enlarged just enough to cover the resources `held`, which are in use.
 
-    `held` are resources in use, which may be allocated, reserved or made into volumes. A MOUNT disk cannot be split, so
-    it gets exactly the size that it has in `held`.
+    Allocations, dynamic reservations and volumes in `held` are ignored: a volume of 100 MB counts as 100 MB of disk. A
+    MOUNT disk cannot be split, so the result has such a disk with exactly the size that it has in `held`.
     """
     missing = strip_claims(held) - resources
     resized = {kind for kind, _ in missing.items() if kind.is_indivisible}
@@ -96,7 +102,7 @@ def list_conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:
 
 
 def _iter_conversions(operation: Offer.Operation) -> Iterator[Conversion]:
-    """Yield the conversions of an operation, which usually has one for each resource that it lists."""
+    """Yield the conversions of an operation. Usually there is one conversion for each resource in the operation."""
     match operation.type:
         case _Type.LAUNCH | _Type.LAUNCH_GROUP:
             pass
@@ -139,7 +145,7 @@ def _iter_conversions(operation: Offer.Operation) -> Iterator[Conversion]:
 def _iter_dynamic_reservations(resources: tuple[Resource, ...], unreserved_message: str) -> Iterator[Resources]:
     """Yield each resource, after checking that it is reserved dynamically.
 
-    Raise ResourcesError otherwise, with `unreserved_message` if the resource is not reserved at all.
+    Raise ResourcesError otherwise. The error's text is `unreserved_message` if the resource is not reserved at all.
     """
     for resource in resources:
         reserved = Resources.from_messages((resource,))

@@ -23,7 +23,7 @@ _DIGITS = re.compile(r"[0-9]+")
 
 
 def parse(text: str, default_role: str) -> list[Resource]:
-    """Parse and validate the resources in a flag's value. Raise ResourcesError if it is invalid.
+    """Parse and validate the resources in a flag's value. Raise ResourcesError if the value is invalid.
 
     A resource that names no role gets `default_role`.
     """
@@ -60,7 +60,7 @@ def _check_allowed_in_flag(resource: Resource) -> None:
 
 
 def _parse_json_array(text: str, default_role: str) -> Iterator[Resource] | None:
-    """Return the resources in a JSON array, or None if the text is not one."""
+    """Return the resources in a JSON array, or None if the text is not a JSON array."""
     try:
         entries = json.loads(text)
     except ValueError:
@@ -131,7 +131,10 @@ def _parse_value(text: str) -> Value:
 
 
 def _parse_ranges(tokens: list[str]) -> Value.Ranges:
-    """Return the ranges whose first and last values alternate in `tokens`, joining those that overlap or touch."""
+    """Return the ranges for tokens such as `["1", "5", "8", "9"]`, which mean 1-5 and 8-9.
+
+    Ranges that overlap or touch are joined.
+    """
     if len(tokens) % 2:
         raise ResourcesError('Expecting one or more "ranges"')
     for begin, end in zip(tokens[::2], tokens[1::2], strict=True):

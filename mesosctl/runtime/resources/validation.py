@@ -1,8 +1,10 @@
 """Validates a single Mesos `Resource` message.
 
-The checks run in the same order as in Apache Mesos, and give the same error messages. A resource can state its
-reservation in two forms: in the older fields `role` and `reservation`, or as a stack in `reservations`, where each
-level refines the one before it to a sub-role. If it uses both, they must agree.
+The checks run in the same order as in Apache Mesos, and give the same error messages.
+
+A resource can state its reservation in two forms. The older form uses the fields `role` and `reservation`. The newer
+form is a stack in the field `reservations`, where each level narrows the reservation to a sub-role, such as from `eng`
+to `eng/web`. If a resource uses both forms, they must agree.
 """
 
 from __future__ import annotations
@@ -72,7 +74,9 @@ def _check_ranges(ranges: Value.Ranges) -> None:
 
 
 def _check_disk(name: str, disk: Disk) -> None:
-    """Check a resource's `disk` field, which only the resource `disk` may have, and the source of that disk."""
+    """Check a resource's `disk` field, including the disk's source. Only the resource named "disk" may have this
+    field.
+    """
     if name != "disk":
         raise ResourcesError(f"DiskInfo should not be set for {name} resource")
     if disk.volume is not None and disk.volume.source is not None:
@@ -108,7 +112,11 @@ def _check_older_form(resource: Resource) -> None:
 
 
 def _check_stack(stack: tuple[Reservation, ...]) -> None:
-    """Check each reservation in `reservations`, and that each further one is dynamic and for a sub-role."""
+    """Check the stack in `reservations`.
+
+    Every level needs a type and a role. A level after the first must be dynamic, and its role must be a sub-role of the
+    previous level's role.
+    """
     for reservation in stack:
         if reservation.type is None:
             raise ResourcesError("Invalid reservation: 'Resource.ReservationInfo.type' field must be set.")
@@ -133,8 +141,8 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
 def _check_forms_agree(resource: Resource) -> None:
     """Check that the older fields `role` and `reservation`, if they are set, agree with the stack in `reservations`.
 
-    They must not be set if the stack has several levels. With a single level, the role must be the same. If that level
-    is dynamic, the principal and the labels must be the same too.
+    The older fields must not be set if the stack has several levels. With a single level, both forms must name the same
+    role. If that level is dynamic, they must also have the same principal and the same labels.
     """
     stack, role, reservation = resource.reservations, resource.role, resource.reservation
     if len(stack) > 1:
