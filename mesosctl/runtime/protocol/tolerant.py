@@ -87,12 +87,12 @@ def _refuse_constant(constant: str) -> NoReturn:
     raise ValueError(constant)
 
 
-def _make_draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
+def _make_draft(message_class: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]:
     """Return the draft of a message: a dict with the converted value of each field, by the field's name.
 
     Unknown fields are ignored. A nested message becomes a nested draft.
     """
-    fields_by_name = {field.name: field for field in fields(message)}
+    fields_by_name = {field.name: field for field in fields(message_class)}
     draft: dict[str, Any] = {}
     for name in sorted(values.keys() & fields_by_name.keys()):
         field = fields_by_name[name]
@@ -218,33 +218,33 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
     return parsed
 
 
-def _find_missing_fields(message: type[WireMessage], draft: dict[str, Any], path: str) -> Iterator[str]:
+def _find_missing_fields(message_class: type[WireMessage], draft: dict[str, Any], prefix: str) -> Iterator[str]:
     """Yield the path of each required field that a draft lacks, such as `tasks[0].name`.
 
     The message's own fields come first, and then the fields of nested messages. `prefix` is the path of the message.
     """
-    for field in fields(message):
+    for field in fields(message_class):
         if field.label == "required" and field.name not in draft:
-            yield f"{path}{field.name}"
+            yield f"{prefix}{field.name}"
 
-    for field in sorted(fields(message), key=lambda field: field.number):
+    for field in sorted(fields(message_class), key=lambda field: field.number):
         if field.kind != "message" or field.name not in draft:
             continue
         value = draft[field.name]
         if field.label == "map":
             for index, item in enumerate(value.values()):
-                yield from _find_missing_fields(field.type, item, f"{path}{field.name}[{index}].value.")
+                yield from _find_missing_fields(field.type, item, f"{prefix}{field.name}[{index}].value.")
         elif field.label == "repeated":
             for index, item in enumerate(value):
-                yield from _find_missing_fields(field.type, item, f"{path}{field.name}[{index}].")
+                yield from _find_missing_fields(field.type, item, f"{prefix}{field.name}[{index}].")
         else:
-            yield from _find_missing_fields(field.type, value, f"{path}{field.name}.")
+            yield from _find_missing_fields(field.type, value, f"{prefix}{field.name}.")
 
 
-def _build_message(message: type[M], draft: dict[str, Any]) -> M:
+def _build_message(message_class: type[M], draft: dict[str, Any]) -> M:
     """Create a message object, including its nested messages, from a draft that has all required fields."""
     values: dict[str, Any] = {}
-    for field in fields(message):
+    for field in fields(message_class):
         if field.name in draft:
             value = draft[field.name]
             if field.label == "map":
@@ -253,7 +253,7 @@ def _build_message(message: type[M], draft: dict[str, Any]) -> M:
                 values[field.name] = tuple(_build_value(field, item) for item in value)
             else:
                 values[field.name] = _build_value(field, value)
-    return message(**values)
+    return message_class(**values)
 
 
 def _build_value(field: Field, value: Any) -> Any:

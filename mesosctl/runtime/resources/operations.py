@@ -170,5 +170,5 @@ def _size_in_thousandths(resource: Resource) -> int:
     return to_thousandths(resource.scalar.value) if resource.scalar else 0
 
 
-def _resize_volume(volume: Resource, amount: int) -> Resource:
-    return msgspec.structs.replace(volume, scalar=Value.Scalar(amount / 1000))
+def _resize_volume(volume: Resource, size_in_thousandths: int) -> Resource:
+    return msgspec.structs.replace(volume, scalar=Value.Scalar(size_in_thousandths / 1000))
