@@ -1,7 +1,7 @@
 """Gets the content of one URI for the fetcher, which puts a task's files into its sandbox.
 
-A URI is downloaded by http or https (through the proxies that the environment names) or by ftp, or copied from a local
-file. Credentials in a URI are sent only to the server that it names, and appear in no message.
+A URI is downloaded by http, https or ftp, or copied from a local file. For http and https, the proxy variables in the
+environment apply. Credentials in a URI are sent only to that URI's server, and appear in no message.
 """
 
 from __future__ import annotations
@@ -23,8 +23,9 @@ _CHUNK_BYTES = 1 << 18
 _REMOTE_SCHEMES = ("http", "https", "ftp")
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 _UNESCAPED = "%/:?#[]@!$&'()*+,;=|{}^`\"<>\\"
-"""The punctuation that is not percent-encoded. All printable ASCII is sent as written, because a signed URL must not
-change.
+"""The punctuation that is not percent-encoded in a URL.
+
+Printable ASCII is sent exactly as it was written, because any change would invalidate the signature of a signed URL.
 """
 _AUTHORIZATION = "Authorization"
 
@@ -70,8 +71,8 @@ def _resolve_local_path(uri: str, scheme: str, frameworks_home: str) -> str:
 
 
 def _download_remote(uri: str, file: IO[bytes], stall_seconds: float, proxy_recorder: _ProxyRecorder) -> None:
-    """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from the announced one."""
-    # Build a new opener, because urllib's shared one keeps the proxies that it found first.
+    """Download an http, https or ftp URI into `file`. Raises ValueError if the size differs from Content-Length."""
+    # Build a new opener each time. The global opener of urllib reads the proxy variables only once.
     opener = urllib.request.build_opener(_RedirectHandler, _HttpsHandler, proxy_recorder)
     with opener.open(_build_request(uri), timeout=stall_seconds) as response:
         expected_size = response.headers.get("Content-Length")
@@ -89,14 +90,14 @@ class _HttpsHandler(urllib.request.HTTPSHandler):
 class _ProxyRecorder(urllib.request.BaseHandler):
     """A urllib handler that only records the proxy of the latest request, for error messages.
 
-    After a redirect, that may be another proxy than the one of the first request.
+    The proxy can change during a download, because a redirect may lead to another scheme or host.
     """
 
     proxy = ""
     """The proxy's host and port, or "" for a direct connection."""
 
     def default_open(self, request: urllib.request.Request) -> None:
-        """Record the proxy. urllib calls this for every request, and goes on to the next handler."""
+        """Record the proxy. urllib calls this method for every request, and then goes on to the next handler."""
         server = request.full_url.partition("://")[2].partition("/")[0]
         proxy_url = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
         is_direct = urllib.request.proxy_bypass(server)

@@ -1,8 +1,8 @@
 """The plan that tells the fetcher which URIs to download, where to, and as which user.
 
-The agent passes a `Plan` to the fork server, its helper that starts processes quickly. The fork server forks a process
-that carries out the plan with the module `program`. This module is separate so that the agent and the fork server can
-import it without the libraries that a download needs.
+The agent passes a `Plan` to the fork server, a helper of the agent that starts processes quickly. The fork server forks
+a process, which runs the module `fetcher.program` to carry out the plan. The plan has a module of its own so that the
+agent and the fork server need not import the libraries for downloading.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ PLAN = "MESOSCTL_FETCHER_PLAN"
 an executor.
 """
 HERE = "."
-"""The value of `Plan.directory` for the process's working directory.
+"""The value of `Plan.directory` that stands for the fetcher's working directory, which is the task's sandbox.
 
-The path is relative because the task's user may not have access to the directories above it.
+An absolute path might fail, because the task's user may not have access to the directories above the sandbox.
 """
 
 
@@ -31,7 +31,7 @@ class Item(msgspec.Struct, frozen=True):
     output_file: str | None = None
     """The path to save the file as, relative to the plan's directory. By default it has the name in the URI."""
     cached: str | None = None
-    """The path of the file in the agent's cache, if it is there. It is then not downloaded."""
+    """The path of a copy in the agent's cache, or None. A cached file is not downloaded again."""
 
 
 class Plan(msgspec.Struct, frozen=True):

@@ -1,9 +1,11 @@
 """Creates files, directories and links inside a task's sandbox, and refuses to write anywhere else.
 
 Everything that the fetcher writes goes through this module, so that a malicious archive cannot escape from the sandbox.
-A symbolic link may point anywhere, but a path may only pass through links that stay in the sandbox, and a new entry
-replaces an existing link instead of following it. Paths are resolved relative to the sandbox, because the task's user
-may not be allowed to read the directories above it.
+An archive may create a symbolic link that points anywhere. However, nothing is written through a link that leaves the
+sandbox. If a new entry has the name of an existing link, it replaces the link instead of following it.
+
+Paths are resolved relative to the sandbox, because the task's user may not be allowed to read the directories above the
+sandbox.
 """
 
 from __future__ import annotations
@@ -31,12 +33,15 @@ class SandboxTree:
     def __init__(self, root: str) -> None:
         self._root = root
         self._own_links: set[str] = set()
-        """The symbolic links that this object has created. Any other link is a volume, which the agent has linked into
-        the sandbox.
+        """The symbolic links that this object has created.
+
+        Any other link in the sandbox was created by the agent, and leads to one of the task's volumes.
         """
         self._directories: dict[str, tuple[int, float]] = {}
-        """The mode and time of each directory. `finish` sets them last, because a later file may belong in a read-only
-        directory.
+        """The mode and modification time for each directory, by path.
+
+        They are only applied at the end, by `finish`. Otherwise the archive's files could not be written into a
+        read-only directory.
         """
         self._resolved_parents: dict[str, str] = {}
         """A cache from the names of directories to their resolved paths. It is cleared when a link is created or
@@ -93,9 +98,10 @@ class SandboxTree:
 
     def finish(self) -> None:
         """Set the modes and times of the directories, once all entries have been written."""
-        # In reverse order, each directory comes before its parent, whose new mode might block the way to it.
+        # The reverse order handles each directory before its parent. The parent's new mode might deny access to it.
         for path, (mode, time) in sorted(self._directories.items(), reverse=True):
-            # A directory that the agent created for a volume belongs to the agent, and cannot be changed.
+            # The agent may have created the directory for a volume. The fetcher runs as the task's user, and is not
+            # allowed to change such a directory.
             with suppress(PermissionError):
                 os.utime(path, (time, time))
                 os.chmod(path, mode)

@@ -1,8 +1,8 @@
 """Declares the command-line flags of mesos-agent, with their types, defaults and help texts.
 
 Names and defaults follow Apache Mesos (docs/configuration/agent.md). A flag is declared as `flag(type, default, help)`,
-as `optional(type, help)` if it is None by default, or as `required(type, help)`. `agent_ignored` lists the flags of
-Apache's agent that are accepted but have no effect.
+as `optional(type, help)` if it is None by default, or as `required(type, help)`. Some flags of Apache's agent are
+accepted but have no effect. The module `agent_ignored` lists them.
 """
 
 from __future__ import annotations
@@ -186,8 +186,9 @@ class AgentFlags(MesosFlags):
     def confines(self, user: str | None) -> bool:
         """Return whether the tasks of `user` must be kept from gaining privileges through setuid programs.
 
-        That applies to the accounts in `confined_users`. The flag `group_users` is a prefix of account names, such as
-        `app`. If `confined_users` lists that prefix, all accounts named `app-…` are confined too.
+        The flag `confined_users` lists the accounts to confine. In addition, each Marathon group can have an account of
+        its own, whose name begins with the prefix in the flag `group_users`. If that prefix is `app`, for example, then
+        listing `app` in `confined_users` also confines all accounts named `app-…`.
         """
         confined_names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
         is_group_account = self.group_users in confined_names and (user or "").startswith(f"{self.group_users}-")

@@ -7,10 +7,10 @@ A program declares its flags in a subclass of `Flags`, with a typed attribute fo
 The class's `STYLE` defines how flags are written on the command line and in the environment. `load` parses them, and
 returns an instance whose attributes hold the values.
 
-The class's `ACCEPTED` lists flags of Apache Mesos or Marathon that have no effect in this runtime. They are accepted so
-that a program still starts with an existing configuration. Each is declared as `harmless` or `unsupported`, with a
-reason. The `/flags` endpoint shows them, and the log mentions those that were set. `mesosctl validate` and
-`mesosctl check` warn about the unsupported ones (`settings/unsupported-flags.txt`).
+Some flags of Apache Mesos and Marathon have no effect in this runtime. They are accepted but ignored, so that a program
+still starts with an existing configuration. The class's `ACCEPTED` declares each as `harmless` or `unsupported`, with a
+reason. The `/flags` endpoint shows these flags, and setting them causes a warning in the log. `mesosctl validate` and
+`mesosctl check` also warn about unsupported flags, which they read from the generated `settings/unsupported-flags.txt`.
 """
 
 from __future__ import annotations
@@ -109,8 +109,8 @@ class Style(Protocol):
 def flag(kind: FlagKind[T], default: str, help: str) -> T:
     """Declare a flag that always has a value.
 
-    This really returns a `Declaration`, whose name `Flags.declarations` fills in later. The cast makes type checkers
-    see the attribute as the parsed value.
+    At run time the result is a `Declaration` with an empty name. `Flags.declarations` later fills in the name of the
+    attribute. The cast makes type checkers see the attribute as the parsed value.
     """
     return cast(T, Declaration("", kind, default, help))
 
@@ -129,20 +129,24 @@ class Flags:
     """The base class of every program's flags, with the flags that all programs share.
 
     In the class, an attribute holds the flag's `Declaration`. In an instance, it holds the parsed value. This is not a
-    dataclass, because creating one of this size takes 10 ms.
+    dataclass, because defining a dataclass with so many fields would add 10 ms to each start.
     """
 
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = {}
     """The flags that are accepted but have no effect, by name."""
     ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {}
-    """The values that have no effect in flags that take a comma-separated list, by flag and then by value."""
+    """The ignored items of flags whose value is a comma-separated list, by flag and then by item.
+
+    An example is the item `gpu/nvidia` in the agent's `--isolation`.
+    """
     OLDER: ClassVar[Mapping[str, str]] = {}
-    """Maps the names that flags had in earlier releases to their current names."""
+    """Maps the former names of flags to their current names. The former names are still accepted."""
     ACCEPTED_SWITCHES: ClassVar[frozenset[str]] = frozenset()
     """The flags in `ACCEPTED` that are written without a value."""
     STYLE: ClassVar[Style]
 
-    # The shared code reads these settings. A program that has such flags declares them in its subclass.
+    # The code that all servers share reads these logging settings. They are not flags here, but a subclass can declare
+    # them as flags.
     log_dir: str | None = None
     logging_level: str
     quiet: bool = False
@@ -168,8 +172,9 @@ class Flags:
     def __init__(self, accepted: Mapping[str, str], values: Mapping[str, Any], given: frozenset[str]) -> None:
         """Store the parsed flags.
 
-        `values` has the values of all flags that have an effect, and `accepted` those of the ignored flags. `given` has
-        the names of the flags that were set explicitly, even if they were set to their defaults.
+        `values` has the values of the flags that have an effect. `accepted` has the texts of the flags that are
+        accepted but ignored. `given` has the names of the flags that were set explicitly, even if they were set to
+        their defaults.
         """
         self.accepted = accepted
         self.given = given
@@ -207,7 +212,7 @@ F = TypeVar("F", bound=Flags)
 
 
 def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str]) -> tuple[F, list[str]]:
-    """Parse a program's command line and environment, and return an instance of `flags` and the warnings to log.
+    """Parse a program's command line and environment, and return an instance of `flags_class` and warnings to log.
 
     `arguments` does not include the program's name. The warnings mention ignored flags and values that were set. Raises
     FlagError if a value is not valid or a required flag is missing.
@@ -224,7 +229,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
         if given.get(name, ignored.default) != ignored.default
     ]
 
-    # Parse the values. Those of ignored flags go into `accepted`.
+    # Parse the values, and keep the ignored flags apart from the others.
     values: dict[str, Any] = {}
     accepted: dict[str, str] = {}
     for name, declaration in declared.items():

@@ -23,8 +23,8 @@ T = TypeVar("T")
 class FlagKind(msgspec.Struct, Generic[T], frozen=True):
     """A type of flag values, defined by the functions that parse and format them.
 
-    `read` raises ValueError for invalid text. If `from_file` is set, a value of the form `file:///path` is replaced by
-    the content of that file before it is parsed.
+    `read` parses a flag's text, and raises ValueError if the text is invalid. `write` turns a value back into text. If
+    `from_file` is set, a text of the form `file:///path` is replaced by the content of that file before it is parsed.
     """
 
     read: Callable[[str], T]
@@ -46,7 +46,7 @@ _DURATION_UNITS = {
 """The length of each unit in nanoseconds, largest first."""
 _SIZE_UNITS = {"TB": 2**40, "GB": 2**30, "MB": 2**20, "KB": 2**10, "B": 1}
 _QUANTITY = re.compile(r"([+-]?[0-9]*\.?[0-9]+)([a-zA-Z]+)")
-"""A number and its unit, as the first and the second group."""
+"""Matches a quantity such as "10mins". Group 1 is the number, and group 2 is the unit."""
 
 
 def parse_duration(text: str) -> float:
@@ -150,7 +150,10 @@ def choice(*words: str) -> FlagKind[str]:
 
 
 def limits_of(known: Collection[InputLimit]) -> FlagKind[ServerLimits]:
-    """Return the type of a flag that overrides some of the `known` limits, such as `instances=20000,ports=500`."""
+    """Return the type of a flag that changes a server's limits on requests, such as `instances=20000,ports=500`.
+
+    `known` lists the limits that the flag may change.
+    """
     return FlagKind(lambda text: parse_limits(text, known), str)
 
 

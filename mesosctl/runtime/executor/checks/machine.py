@@ -1,13 +1,19 @@
 """Decides when an executor checks its task, and which results it reports.
 
-A Mesos task can have a check, whose results are only passed on to the framework, and a health check, which gets the
-task killed if it fails too often. As in Apache Mesos (src/checks/), the next attempt begins one interval after the end
-of the previous one. A check reports every change of its result. A health check reports its first success, every failure
-and every recovery, but failures do not count during the grace period until there has been a success. An attempt that
-never reached the task (`NotTried`) does not count at all.
+A Mesos task can have two kinds of checks:
 
-Three labels of the task adjust its health check. `CHECK_STARTS_EARLY` adds attempts during the initial delay,
-`CHECK_REPORTS_EARLY` reports failures during the grace period, and `CHECK_HOST` sets the HTTP Host header.
+- A plain check only informs the framework. Every change of its result is reported.
+- A health check gets the task killed if it fails too often in a row. Its first success, every failure and every
+  recovery are reported. Failures do not count during the initial grace period, unless the check has already succeeded.
+
+As in Apache Mesos (src/checks/), the interval of a check runs from the end of one attempt to the start of the next. An
+attempt that never reached the task, for example because the agent was down, yields a `NotTried` and does not count.
+
+Three labels of the task adjust its health check:
+
+- `CHECK_STARTS_EARLY` adds attempts during the initial delay.
+- `CHECK_REPORTS_EARLY` reports failures during the grace period too, without counting them.
+- `CHECK_HOST` sets the HTTP Host header.
 
 This module is synchronous and does no I/O. A `CheckProber` makes the attempts, and the time comes from a `Clock`.
 """
@@ -40,7 +46,7 @@ _EARLY_INTERVAL_SECONDS = 1.0
 
 
 class CheckProber(Protocol):
-    """Makes single attempts of checks. `probes` has the implementations."""
+    """Makes single attempts of checks. The implementations are in the module `probes`."""
 
     def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
         """Start one attempt on `target`, and return a function that cancels it.
@@ -50,7 +56,7 @@ class CheckProber(Protocol):
 
 
 class Observer(Protocol):
-    """Receives the results that must be reported. In an executor, this is the task's `TaskLife`."""
+    """Receives the results that must be reported. An executor turns them into status updates of the task."""
 
     def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
         """Handle a result of the health check.
@@ -111,7 +117,7 @@ def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
 
 
 class _CheckTracker:
-    """Passes the results of a check to the observer, whenever one differs from the previous one."""
+    """Passes a plain check's result to the observer whenever the result changes."""
 
     def __init__(self, info: CheckInfo, observer: Observer) -> None:
         self.target = make_check_target(info)
@@ -146,9 +152,11 @@ class _HealthTracker:
     def on_result(self, result: Result, problem: str = "") -> None:
         """Record the result of one attempt, and report it if necessary.
 
-        A success is reported if it is the first, or if it follows a failure. A failure counts and is reported, unless
-        it comes during the grace period and before any success. Such an early failure is reported only if the task's
-        label asks for that, and only when its cause has changed.
+        `problem` says why the task did not answer, and is empty if it answered.
+
+        A success is reported if it is the first, or if it follows a failure. A failure normally counts and is reported.
+        During the grace period and before any success, a failure does not count. It is then reported only if the task
+        has the label `CHECK_REPORTS_EARLY`, and only when the cause has changed.
         """
         if is_success(self.target, result):
             if not self._was_healthy or self._failures:
@@ -181,12 +189,12 @@ def _read_timing(check: CheckInfo | HealthCheck) -> _Timing:
 
 
 class _CheckLoop:
-    """Probes a target repeatedly, one attempt at a time, and passes the results to a callback.
+    """Probes a target repeatedly, one attempt at a time, and passes the results to `on_result`.
 
-    That callback, `heard`, gets each result together with the reason why the task did not answer, if there is one.
+    The second argument of `on_result` says why the task did not answer, and is empty if it answered.
 
-    With `starts_early`, the loop also makes attempts during the initial delay, until one succeeds. Failures of these
-    early attempts are not passed on.
+    With `starts_early`, the loop also makes attempts during the initial delay, until an attempt succeeds. Failures of
+    these early attempts are not passed on.
     """
 
     def __init__(
@@ -208,7 +216,7 @@ class _CheckLoop:
         self._give_up: CancelAttempt | None = None
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
-        # Attempts that begin before this time are early ones. Minus infinity means that there are none, or no more.
+        # An attempt is early if it begins before this time. Minus infinity means that no further attempt is early.
         self._early_until = clock.monotonic() + timing.delay if starts_early else -math.inf
         self._is_early_attempt = False
 

@@ -1,8 +1,10 @@
 """Makes single attempts of a task's checks with asyncio: runs a command, sends an HTTP GET, or opens a TCP connection.
 
-`machine` decides when to make an attempt. `LoopProber` serves an executor that can start commands itself.
-`IndirectProber` serves one that must ask the agent or the Docker engine to start them. If that program is down, the
-result is a `NotTried`, which does not count as a failure of the task.
+The module `machine` decides when to make an attempt.
+
+An executor that starts check commands itself uses `LoopProber`. Other executors must ask the agent or the Docker engine
+to start the commands, and use `IndirectProber`. If the agent or the engine is down, the result is a `NotTried`, which
+does not count as a failure of the task.
 """
 
 from __future__ import annotations
@@ -30,8 +32,9 @@ _REDIRECTS = (301, 302, 303, 307, 308)
 _MAX_HEAD_BYTES = 64 * 1024
 
 RunCommand = Callable[[CommandInfo], Awaitable[int | NotTried]]
-"""A function that runs a command inside the task and returns its exit code. It kills the command when it is cancelled,
-and raises OSError, ValueError or LookupError if the command cannot run.
+"""A function that runs a command inside the task and returns its exit code.
+
+Cancelling the call kills the command. The function raises OSError, ValueError or LookupError if the command cannot run.
 """
 
 
@@ -41,8 +44,8 @@ class LoopProber:
     def __init__(self, run_command: RunCommand, failed: Callable[[str], None], host: str | None = None) -> None:
         """Create a prober for one task.
 
-        `failed` is called with the reason when an attempt ends without a result. `host` is the address at which the
-        task listens. By default that is this host's loopback address.
+        `failed` is a callback that receives the reason when an attempt ends without a result. `host` is the address at
+        which the task listens. The default is this host's loopback address.
         """
         self._run_command = run_command
         self._report_problem = failed
@@ -107,9 +110,9 @@ class IndirectProber:
     ) -> None:
         """Create a prober for one container.
 
-        `run` runs a command in the container. It also receives an event, which it sets while the command is running.
-        `unanswered` is the result of a command check that times out while that event is not set. `failed` and `host`
-        are as for `LoopProber`.
+        `run` asks the other program to run a command in the container. Its second argument is an event, and `run` sets
+        the event once the command is running. If an attempt times out while the event is not set, the attempt's result
+        is `not_tried`. `failed` and `host` are as for `LoopProber`.
         """
         self._run = run
         self._report_problem = failed
@@ -117,9 +120,10 @@ class IndirectProber:
         self._host = host
 
     def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
-        """Start an attempt that calls `done` with its result, and return a function that cancels it.
+        """Start an attempt that calls `done` with its result, and return a function that cancels the attempt.
 
-        That function returns `unanswered` if the attempt was still waiting for the other program, and None otherwise.
+        The cancelling function returns a `NotTried` if the attempt was still waiting for the other program, and None
+        otherwise.
         """
         running = asyncio.Event()
         prober = LoopProber(lambda command: self._run(command, running), self._report_problem, self._host)
@@ -173,11 +177,13 @@ def _resolve_redirect(url: str, location: str, host_name: str | None) -> str | N
     """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
     requested, target = urlsplit(url), urlsplit(urljoin(url, location))
     if target.netloc not in (requested.netloc, host_name):
-        # A check with a host name must not follow a redirect to another public name. Such a name leads to the cluster's
-        # load balancer (the ingress), where the app's previous release would answer instead of this task.
+        # The redirect leads to another server. A check with a `host_name` belongs to an app behind the cluster's load
+        # balancer, and must not follow it. The request could reach the load balancer, and be answered by the app's
+        # previous version instead of by this task.
         return None if host_name else target.geturl()
     if target.scheme != requested.scheme:
-        # The app expects a proxy to provide TLS. Its own port cannot speak both protocols.
+        # The app redirects from http to https, for example, because it expects a proxy to provide TLS. Following the
+        # redirect would fail, since the task's port cannot speak both protocols.
         return None
     # Keep connecting to the task's own address, even if the redirect names `host_name`.
     return target._replace(netloc=requested.netloc).geturl()

@@ -1,7 +1,8 @@
 """Describes what a task's check probes, and which results count as success.
 
 A target is a command, an HTTP request or a TCP connection. Mesos has two messages for checks, `CheckInfo` and
-`HealthCheck`. Both are converted to the same targets, so that `machine` and `probes` can treat them alike.
+`HealthCheck`. Both are converted to the same targets, so that the code which schedules and runs checks can treat them
+alike.
 """
 
 from __future__ import annotations
@@ -108,7 +109,10 @@ def is_success(target: Target, result: Result) -> bool:
 
 
 def describe_failure(target: Target, result: Result) -> str:
-    """Describe a result that is not a success, in the words of Marathon's own checks."""
+    """Describe a result that is not a success.
+
+    The wording is the same as for the health checks that Marathon runs itself.
+    """
     if result is None or isinstance(target, TcpTarget):
         return "No answer"
     if isinstance(target, CommandTarget):
