@@ -211,39 +211,39 @@ class Flags:
 F = TypeVar("F", bound=Flags)
 
 
-def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str]) -> tuple[F, list[str]]:
+def load(flags_class: type[F], arguments: Sequence[str], environment: Mapping[str, str]) -> tuple[F, list[str]]:
     """Parse a program's command line and environment, and return an instance of `flags_class` and warnings to log.
 
     `arguments` does not include the program's name. The warnings mention ignored flags and values that were set. Raises
     FlagError if a value is not valid or a required flag is missing.
     """
-    style = flags.STYLE
-    declared = flags.declarations() | flags.accepted_declarations()
-    by_former_name = {name: declared[current_name] for name, current_name in flags.OLDER.items()}
+    style = flags_class.STYLE
+    declared = flags_class.declarations() | flags_class.accepted_declarations()
+    by_former_name = {name: declared[current_name] for name, current_name in flags_class.OLDER.items()}
     given, warnings = style.collect_given_flags(declared | by_former_name, arguments, environment)
 
     # Warn about the ignored flags that were set to something other than their defaults.
     warnings += [
         ignored.format_warning(f"Flag '{name}'")
-        for name, ignored in sorted(flags.ACCEPTED.items())
+        for name, ignored in sorted(flags_class.ACCEPTED.items())
         if given.get(name, ignored.default) != ignored.default
     ]
 
     # Parse the values, and keep the ignored flags apart from the others.
     values: dict[str, Any] = {}
-    accepted: dict[str, str] = {}
+    ignored_texts: dict[str, str] = {}
     for name, declaration in declared.items():
         text = given.get(name, declaration.default)
         if text is None and declaration.required:
             raise FlagError(style.describe_missing_flag(name))
         value = None if text is None else style.read(declaration, text)
-        if name not in flags.ACCEPTED:
+        if name not in flags_class.ACCEPTED:
             values[name] = value
         elif value is not None:
-            accepted[name] = value
+            ignored_texts[name] = value
 
     # Warn about the ignored items in comma-separated lists.
-    for name, ignored_values in flags.ACCEPTED_VALUES.items():
+    for name, ignored_values in flags_class.ACCEPTED_VALUES.items():
         listed = (part.strip() for part in (values[name] or "").split(","))
         warnings += [
             ignored_values[item].format_warning(f"'{item}' in flag '{name}'")
@@ -251,7 +251,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
             if item in ignored_values
         ]
 
-    return flags(accepted, values, frozenset(given)), warnings
+    return flags_class(ignored_texts, values, frozenset(given)), warnings
 
 
 _HELP_COLUMN = 44
@@ -259,13 +259,13 @@ _HELP_COLUMN = 44
 _LINE_WIDTH = 110
 
 
-def format_usage(flags: type[Flags], program: str) -> str:
+def format_usage(flags_class: type[Flags], program: str) -> str:
     """Return the text of `--help`, which lists all flags with their help texts and defaults."""
     lines = [f"Usage: {program} [options]", ""]
-    for _, declaration in sorted(flags.declarations().items()):
-        lines += _format_help_lines(declaration, flags.STYLE)
-    if flags.ACCEPTED:
-        names = ", ".join(sorted(flags.ACCEPTED))
+    for _, declaration in sorted(flags_class.declarations().items()):
+        lines += _format_help_lines(declaration, flags_class.STYLE)
+    if flags_class.ACCEPTED:
+        names = ", ".join(sorted(flags_class.ACCEPTED))
         lines += ["", *textwrap.wrap(f"Accepted, without effect: {names}", _LINE_WIDTH)]
     return "\n".join(lines) + "\n"
 

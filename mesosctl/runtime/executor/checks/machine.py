@@ -203,7 +203,7 @@ class _CheckLoop:
         clock: Clock,
         prober: CheckProber,
         target: Target,
-        heard: Callable[[Result, str], None],
+        on_result: Callable[[Result, str], None],
         *,
         starts_early: bool = False,
     ) -> None:
@@ -211,7 +211,7 @@ class _CheckLoop:
         self._clock = clock
         self._prober = prober
         self._target = target
-        self._on_result = heard
+        self._on_result = on_result
 
         self._give_up: CancelAttempt | None = None
         """The function that cancels the attempt in progress, if there is one."""
@@ -260,5 +260,5 @@ class _CheckLoop:
 
     def _cancel_attempt(self) -> NotTried | None:
         """Cancel the attempt in progress, if any. Returns a `NotTried` if it had not reached the task yet."""
-        give_up, self._give_up = self._give_up, None
-        return give_up() if give_up else None
+        cancel_probe, self._give_up = self._give_up, None
+        return cancel_probe() if cancel_probe else None

@@ -105,7 +105,7 @@ class IndirectProber:
         self,
         run: Callable[[CommandInfo, asyncio.Event], Awaitable[int | NotTried]],
         failed: Callable[[str], None],
-        unanswered: NotTried,
+        not_tried: NotTried,
         host: str | None = None,
     ) -> None:
         """Create a prober for one container.
@@ -116,7 +116,7 @@ class IndirectProber:
         """
         self._run = run
         self._report_problem = failed
-        self._unanswered = unanswered
+        self._unanswered = not_tried
         self._host = host
 
     def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
