@@ -1,8 +1,8 @@
 """Explains why an instance of an app cannot be placed on any agent.
 
-The evidence is the last offer of each agent, with the reasons for which Marathon declined it. From these, this module
-builds an `Obstacle`: a message for people, such as an unmet constraint or a shortage of memory, and the details behind
-it. The obstacle appears in the status of a waiting app or job.
+Marathon remembers the last offer of each agent, and why it declined that offer. This module turns the declined offers
+into an `Obstacle`. An obstacle is a message for people, with supporting details. It reports, for example, an unmet
+constraint or a shortage of memory, and appears in the status of a waiting app or job.
 """
 
 from __future__ import annotations
@@ -34,13 +34,16 @@ _EXCLUDING_REASONS = (
     (Reason.ROLE, "role", "the agents offer nothing for its resource roles"),
     (Reason.SCARCE, "gpus-reserved", "only agents with GPUs are left, which are kept for apps that need one"),
 )
-"""The reasons that rule out an agent whatever it has free, each with the obstacle's cause and message."""
+"""The reasons that rule out an agent even if it has enough free resources.
+
+Each row also has the `cause` and the `message` of the resulting obstacle.
+"""
 _ACL_ACTIONS = {
     Offer.Operation.Type.RESERVE: "reserve_resources",
     Offer.Operation.Type.CREATE: "create_volumes",
     Offer.Operation.Type.GROW_VOLUME: "resize_volumes",
 }
-"""The ACL action that Marathon needs for each kind of operation."""
+"""The action that the master's access control lists must allow Marathon, for each kind of operation."""
 
 
 class DeclinedOffer(NamedTuple):
@@ -68,11 +71,12 @@ class Obstacle(NamedTuple):
 def find_obstacle(
     app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]
 ) -> Obstacle:
-    """Return what rules out the agents that come closest to fitting the app.
+    """Return the main reason why none of the declined offers fits the app.
 
-    The agents are narrowed down step by step: by constraints, then maintenance, roles and reserved GPUs, then
-    resources, and last ports. The step that leaves no agent is the obstacle. `placed` are the agents of the app's other
-    instances.
+    The agents are narrowed down step by step. The steps check constraints, maintenance, roles, reserved GPUs, resources
+    and ports, in that order. The step that leaves no agent is the obstacle.
+
+    `placed` holds the agents of the app's other instances. `roles` are the Mesos roles whose resources the app may use.
     """
     matches = tuple(_count_constraint_matches(app, [declined_offer.offer.agent for declined_offer in declined], placed))
     candidates = [declined_offer for declined_offer in declined if Reason.CONSTRAINT not in declined_offer.reasons]
@@ -84,7 +88,7 @@ def find_obstacle(
         )
     is_constrained = len(candidates) < len(declined)
 
-    # Repairing Docker is the shortest way out, whatever the other agents lack.
+    # If an agent lacks nothing but a running Docker, report that. Starting Docker is the easiest fix.
     if docker := find_docker_obstacle(candidates):
         return docker._replace(constraints=matches)
 
@@ -99,7 +103,7 @@ def find_obstacle(
 
 
 def find_docker_obstacle(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
-    """Return the obstacle for the agents on which the instance would fit if their Docker were running, if any."""
+    """Return an obstacle that lists the agents where only a stopped Docker prevents the launch, or None."""
     hosts = tuple(
         sorted(
             {
@@ -136,9 +140,11 @@ def _describe_missing_ports(app: RunSpec) -> str:
 
 
 def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] = ()) -> Obstacle:
-    """Return the obstacle for a reservation on `host` that cannot grow by these amounts and ports.
+    """Return the obstacle for an instance that needs more resources than its agent has free.
 
-    If neither is given, the agent has made no offer at all.
+    An instance with a persistent volume is tied to one agent, `host`, where resources are reserved for it. When the
+    app's definition asks for more, that reservation must grow. `shortages` and `ports` are what the agent lacks. If
+    both are empty, the agent has made no offer at all.
     """
     reasons = [
         f"it needs another {_format_amount(shortage)}, with {shortage.largest_offer:.10g} free"
@@ -153,7 +159,7 @@ def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: 
 
 
 def make_refusal_obstacle(host: str, operation: Offer.Operation.Type) -> Obstacle:
-    """Return the obstacle for an operation on a reservation that the master does not carry out."""
+    """Return the obstacle for the case that the master keeps ignoring Marathon's request to change a reservation."""
     fix = f"the masters' access control lists must allow {_ACL_ACTIONS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 
@@ -195,7 +201,8 @@ def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agent_count:
     """
     met_by_none = [match for match in matches if not match.agents]
     unmet = met_by_none or [match for match in matches if match.agents < agent_count]
-    # If every agent meets every constraint, only the implicit constraint on the region can have ruled them out.
+    # Marathon also rules out agents outside the master's region, unless the app has a constraint on `@region`. If every
+    # agent meets every explicit constraint, the region must be the cause.
     if not unmet:
         return "the agents are in a different region from the master; a constraint on @region allows that"
     total = "1 agent" if agent_count == 1 else f"{agent_count} agents"
@@ -204,7 +211,10 @@ def _describe_unmet_constraints(matches: Sequence[ConstraintMatch], agent_count:
 
 
 def _find_shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
-    """Yield each resource of which some offer had too little, with the amount needed and the largest on offer."""
+    """Yield a `Shortage` for each resource that was insufficient in at least one offer.
+
+    A shortage holds the amount that the app needs, and the largest amount in any single offer.
+    """
     for reason, name in _SCALARS.items():
         if any(reason in declined_offer.reasons for declined_offer in declined):
             needed = sum(getattr(demand, name) for demand in list_demands(app))

@@ -1,10 +1,11 @@
 """Decides whether an instance of an app or a pod fits into a Mesos offer, and which resources it takes.
 
-`Matcher.match` checks the app's placement constraints, the agent's state, and the resources that earlier launches have
-left of the offer. It returns either a `Match` or the reasons why there is none. Marathon's launch queue and its job
-runner call it for each offer.
+Marathon's launch queue and its job runner call `Matcher.match` for each offer. That method checks the app's placement
+constraints, the agent's state, and the offer's resources. Several instances can be launched on one offer, so only the
+resources that are still unused count. The result is a `Match`, or the reasons why the instance does not fit.
 
-Constraints compare an agent's attributes as text, in Mesos' notation.
+A `RunSpec` is the definition of an app or of a pod. Constraints compare an agent's attributes as text, in Mesos'
+notation.
 """
 
 from __future__ import annotations
@@ -34,13 +35,13 @@ from mesosctl.shared.marathon_model import Constraint, Pod, PodContainer, RunSpe
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 PlacedAgents = Placement | Sequence[TaskAgent]
-"""The agents of an app's other instances, either already counted or listed once for each instance."""
+"""Where an app's other instances run: either counts by agent (`Placement`), or one agent for each instance."""
 _OPERATORS_COMPARING_INSTANCES = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
 """The constraint operators that depend on where the app's other instances are."""
 
 
 class Reason(StrEnum):
-    """Why an offer does not match, in the order of the launch queue's summary."""
+    """Why an offer does not match. Reasons are always reported in the order of these members."""
 
     ROLE = "UnfulfilledRole"
     CONSTRAINT = "UnfulfilledConstraint"
@@ -59,7 +60,8 @@ class Reason(StrEnum):
 class Demand(NamedTuple):
     """The resources that one container, or a pod's executor, needs.
 
-    `ports` has an entry for each of its ports: a fixed host port, 0 for any host port, or None if it needs none.
+    `ports` has an entry for each port of the container. The entry is a fixed host port, 0 for any host port, or None if
+    the port is not published on the host.
     """
 
     cpus: float
@@ -70,7 +72,7 @@ class Demand(NamedTuple):
 
 
 class MatchedResources(NamedTuple):
-    """The resources that meet a `Demand`. `ports` has the host port of each of its ports, or None."""
+    """The resources that meet a `Demand`. `ports` has the host port for each entry of `Demand.ports`, or None."""
 
     resources: tuple[Resource, ...]
     ports: tuple[int | None, ...]
@@ -79,9 +81,11 @@ class MatchedResources(NamedTuple):
 class Match(NamedTuple):
     """The resources that an instance takes from an offer.
 
-    `allocations` has one entry for each of the instance's demands, in the order of `list_demands`. `volumes` has the
-    disk for each persistent volume in the definition's order or, if they are reserved already, the volumes themselves.
-    `left` is what remains of the offer.
+    `allocations` has one entry for each of the instance's demands, in the order of `list_demands`. `left` is what
+    remains of the offer.
+
+    For a new instance, `volumes` has the disk space on which each persistent volume will be created, in the order of
+    the definition. For an instance that already has a reservation, it has the existing volumes.
     """
 
     agent: TaskAgent
@@ -96,7 +100,7 @@ class Match(NamedTuple):
 
     @property
     def ports(self) -> tuple[int | None, ...]:
-        """The host ports of an app, which has a single allocation."""
+        """The host ports of the instance. This is meant for apps, which have a single allocation, and not for pods."""
         return self.allocations[0].ports
 
 
@@ -137,8 +141,8 @@ class Matcher:
     ) -> Match | tuple[Reason, ...]:
         """Return what an instance of the app would take from the offer, or all reasons why it does not fit.
 
-        `remaining` is not changed. An instance with a `reservation` runs on the resources that are reserved for it,
-        regardless of constraints.
+        `remaining` is not changed. An instance with persistent volumes has a `reservation` after its first launch. Such
+        an instance must run on the resources that are reserved for it, so constraints are not checked.
         """
         if reservation:
             return self._match_reserved(app, remaining, now, reservation)
@@ -235,9 +239,10 @@ class Matcher:
         return tuple(allocations)
 
     def maintenance_left(self, offer: Offer, now: float) -> float:
-        """Return the seconds until the agent's maintenance window closes.
+        """Return the seconds until the agent's maintenance window closes, or 0 if the agent may be used.
 
-        The result is 0 unless the window is open, or opens within `draining_seconds`.
+        The agent may be used until `draining_seconds` before the window opens. It may always be used if Marathon's
+        option `maintenance` is off.
         """
         if offer.unavailability is None or not self._options.maintenance:
             return 0.0
@@ -252,7 +257,7 @@ class Matcher:
         return any(constraint.fieldName == "@region" for constraint in app.constraints)
 
     def _wastes_gpus(self, app: RunSpec, pool: ResourcePool) -> bool:
-        """Return whether the agent has GPUs that should be kept for apps that need some."""
+        """Return whether the app needs no GPU, while the agent's GPUs are to be kept for apps that do."""
         behaviour = app.labels.get("GPU_SCHEDULING_BEHAVIOR", self._options.gpu_policy)
         return behaviour == "restricted" and not app.gpus and pool.has("gpus")
 
@@ -267,7 +272,10 @@ def _lacks_docker(spec: RunSpec, offer: Offer) -> bool:
 
 
 def _are_volumes_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
-    """Return whether every volume in the definition exists and is at least as large as defined."""
+    """Return whether every volume in the definition exists and is at least as large as defined.
+
+    `volumes` are the offered volumes, in the order of `reservation.volumes`.
+    """
     sizes = {record.path: size_of(volume) for record, volume in zip(reservation.volumes, volumes, strict=True)}
     return all(sizes.get(name, 0) >= volume.size for name, volume in persistent_volumes(spec))
 
@@ -315,9 +323,9 @@ def agent_of(offer: Offer) -> TaskAgent:
 
 
 def _get_agent_address(offer: Offer) -> str | None:
-    """Return the IP address with which the agent has registered, or None if it has no usable one.
+    """Return the IP address that the agent has registered, or None if other hosts cannot use that address.
 
-    A host without a proper name reports a loopback address.
+    For example, an agent registers a loopback address if its host name resolves to one.
     """
     ip = offer.url.address.ip if offer.url else None
     return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
@@ -332,7 +340,10 @@ def meets_constraints(constraints: Iterable[Constraint], agent: TaskAgent, place
 
 
 def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
-    """Return whether a `GROUP_BY` constraint already has an instance in this agent's group."""
+    """Return whether another instance already runs in this agent's group, for any `GROUP_BY` constraint.
+
+    A group consists of the agents that have the same value in the constraint's field, such as the same rack.
+    """
     return any(
         count_taken_values(constraint, placed)[get_field_value(agent, constraint.fieldName)]
         for constraint in constraints

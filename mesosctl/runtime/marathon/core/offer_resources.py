@@ -1,13 +1,14 @@
 """Works with the resources in a Mesos offer: takes from them, reserves them, and releases reservations.
 
-`ResourcePool` holds what is left of an offer while Marathon places instances on it. Resources keep the form in which
-they were offered, because the master expects that form back; only their amounts change.
+`ResourcePool` holds what is left of an offer while Marathon places instances on it. The master accepts a resource only
+with the role and other fields that it had in the offer. So the pool changes nothing but the amounts.
 
-The second half of the module serves apps with persistent volumes, whose instances each have a dynamic reservation. A
-reservation carries two labels. `marathon_framework_id` is the framework that made it. `marathon_task_id` is the
-reservation's id, which is the id of the instance's first task and stays the same for its later tasks. Whatever no
-instance needs any more is destroyed and unreserved as soon as it is offered. See docs/persistent-volumes.md of the
-original Marathon.
+The second half of the module serves apps with persistent volumes. Each instance of such an app has a dynamic
+reservation: resources that Marathon has asked the master to set aside on one agent. A reservation carries two labels.
+`marathon_framework_id` is the id of the framework that made the reservation. `marathon_task_id` is the reservation's
+id. It is copied from the instance's first task, and does not change for later tasks. When the master offers a
+reservation that no instance needs any more, Marathon destroys its volumes and unreserves its resources. See
+docs/persistent-volumes.md of the original Marathon.
 """
 
 from __future__ import annotations
@@ -48,26 +49,29 @@ ReservedResources = Mapping[str, tuple[Resource, ...]]
 
 
 class _Part(NamedTuple):
-    """One offered resource and what is `left` of it: thousandths for a scalar, or ranges."""
+    """One offered resource, and the amount that is `left`.
+
+    `left` is a number of thousandths for a scalar such as CPUs, and `Ranges` for ports.
+    """
 
     resource: Resource
     left: int | Ranges
     name: str
     role: str
-    """The role that it is statically reserved to, or `*`."""
+    """The role that the resource is reserved for, or `*` if it is unreserved."""
 
 
 class ResourcePool:
-    """The resources from which instances take what they need. Taking removes them from the pool.
+    """The unused resources of an offer. Each `take_` method removes what it returns from the pool.
 
     Revocable resources and persistent volumes are never in a pool.
     """
 
     def __init__(self, resources: Iterable[Resource], *, reserved: bool = False) -> None:
-        """Build a pool from those of the resources that are not dynamically reserved.
+        """Build a pool from `resources`, leaving out any that are dynamically reserved.
 
-        With `reserved`, only the dynamically reserved resources are used: the pool then represents one reservation,
-        without its volumes.
+        With `reserved`, it is the other way round: the pool gets only the dynamically reserved resources. The pool then
+        represents one reservation, without its volumes.
         """
         self._parts: list[_Part] = []
         for resource in resources:
@@ -131,8 +135,9 @@ class ResourcePool:
     def take_disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
         """Take the disk space for a persistent volume from a single resource, and return it.
 
-        A mount disk is taken whole. With `root`, only the disk in that directory is considered. If no disk is suitable,
-        take nothing and return None.
+        A volume of the type `mount` takes a whole disk, because Mesos cannot divide such a disk. If `root` is given,
+        only the disk at that directory of the agent is considered. If no disk is suitable, take nothing and return
+        None.
         """
         min_size = volume.size * 1000
         for index in self._find_disk_parts(volume, roles, root):
@@ -153,20 +158,22 @@ class ResourcePool:
         return max((size for size in sizes if isinstance(size, int)), default=0) / 1000
 
     def _find_disk_parts(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
-        """Yield the indexes of the disks that have the volume's type and meet its constraints and `root`."""
+        """Yield the indexes of the disks that have the volume's type, meet its constraints, and are at `root` if
+        given.
+        """
         for index in self._find_parts("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
             path = disk_root(self._parts[index].resource)
-            # A disk's constraints apply to its path. They do not depend on other instances.
+            # A volume's constraints are compared with the disk's path. They do not depend on other instances.
             if root in ("", path) and all(allows(constraint, path, ()) for constraint in volume.constraints):
                 yield index
 
     def take_ports(
         self, requested: Iterable[int], roles: Collection[str], random: Random
     ) -> tuple[list[int], list[Resource]] | None:
-        """Take the requested ports, where 0 stands for any free port, which is chosen at random.
+        """Take the requested ports. A requested port of 0 means any free port, chosen at random.
 
-        Return the port numbers in the order of the request, and the resources that hold them. If they are not all
-        available, take nothing and return None.
+        Return the port numbers in the order of the request, and the resources that hold them. If any port is
+        unavailable, take nothing and return None.
         """
         requested = list(requested)
         fixed = [port for port in requested if port]
@@ -209,13 +216,13 @@ class ResourcePool:
 
 
 def _get_qualified_name(resource: Resource) -> str:
-    """Return the resource's name, to which a separate disk adds its type: `disk:path` or `disk:mount`."""
+    """Return the resource's name. For an additional disk of the agent, return `disk:path` or `disk:mount`."""
     source = resource.disk.source if resource.disk else None
     return f"{resource.name}:{source.type.value.lower()}" if source else resource.name
 
 
 def disk_root(disk: Resource) -> str:
-    """Return the directory of a separate disk, or "" for the agent's root disk."""
+    """Return the directory of an agent's additional disk, or "" for the agent's default disk."""
     source = disk.disk.source if disk.disk else None
     location = (source.path or source.mount) if source else None
     return (location.root if location else None) or ""
@@ -255,9 +262,9 @@ def _as_ranges(ports: Iterable[int]) -> Ranges:
 
 
 def _pick_random_ports(free: Ranges, count: int, random: Random) -> list[int]:
-    """Return up to `count` of the free ports, at random, so that one that was just freed is seldom reused."""
-    # Number the free ports from 0, across all ranges, and draw from these positions. `ends` has the position that
-    # follows each range.
+    """Return up to `count` of the free ports. The choice is random, so that a recently freed port is seldom reused."""
+    # Number the free ports from 0, across all ranges, and draw from these positions. `ends` has the number of free
+    # ports up to the end of each range. For the ranges 10-12 and 20-21, it is [3, 5].
     ends = list(accumulate(end - begin + 1 for begin, end in free.bounds))
     ports = []
     for position in random.sample(range(len(free)), min(count, len(free))):
@@ -272,9 +279,10 @@ def _pick_random_ports(free: Ranges, count: int, random: Random) -> list[int]:
 
 
 def find_reservation_violations(old: Group, new: Group, options: Options) -> Iterator[Violation]:
-    """Yield a violation for each new or changed app with volumes, if this Marathon cannot run such apps.
+    """Yield a validation error for each new or changed app with volumes, if this Marathon cannot run such apps.
 
-    Reserving resources requires a role, and destroying volumes requires a principal.
+    Marathon needs a role to reserve resources, and a principal to destroy volumes. `old` and `new` are the trees of all
+    definitions before and after the change.
     """
     if options.role != UNRESERVED and options.principal is not None:
         return
@@ -298,7 +306,10 @@ def group_reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple
 
 
 def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], random: Random) -> Reservation:
-    """Return the reservation for an instance whose first task has this id, with new volumes on these disks."""
+    """Return the record of a new reservation, with a new persistent volume on each of `disks`.
+
+    `task_id` is the id of the instance's first task, and becomes the id of the reservation.
+    """
     name = safe_id(spec.id)
     volumes = (
         VolumeRecord(
@@ -313,7 +324,10 @@ def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], rand
 
 
 def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str, principal: str) -> list[Resource]:
-    """Return the resources in their reserved form, labelled with the reservation's `id` and the framework's."""
+    """Return copies of the resources that are marked as reserved, and labelled with `id` and `framework_id`.
+
+    `id` is the id of the reservation.
+    """
     labels = Labels((Label(_FRAMEWORK_ID_LABEL, framework_id), Label(_RESERVATION_ID_LABEL, id)))
     info = Resource.ReservationInfo(principal=principal, labels=labels)
     return [_replace(resource, role=role, reservation=info) for resource in resources]
@@ -345,7 +359,7 @@ def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> lis
 def make_reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
     """Return the operations that reserve the `plain` resources and the volumes' disks, and create the volumes.
 
-    Both arguments must be in their reserved form, as `reserve` returns it.
+    `plain` are the resources that are not volumes. Both arguments must have passed through `mark_as_reserved`.
     """
     disks = [_without_volume(volume) for volume in volumes]
     operations = [_Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=(*plain, *disks)))]

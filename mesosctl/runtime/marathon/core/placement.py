@@ -1,7 +1,7 @@
 """Counts an app's instances on each agent, for the checks of its placement constraints.
 
-Constraints such as `UNIQUE` or `GROUP_BY` depend on where the app's other instances are. `instances.py` keeps a
-`Placement` up to date for each app that needs one, and `offer_matching.py` reads it.
+Constraints such as `UNIQUE` or `GROUP_BY` depend on where the app's other instances are. `instances.py` keeps the
+counts up to date in a `Placement`, and `offer_matching.py` reads them.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ class Placement:
     def count(self, instance: Instance, configuration: str, change: int) -> None:
         """Add an instance to the counts (`change` is 1) or subtract it (-1).
 
-        `configuration` is the version of the configuration that the app is meant to have.
+        `configuration` is the `config_version` of the app's desired definition. That version changes with everything
+        but the number of instances. An upgrade replaces the instances that have another version.
         """
         counters = (self.present, self.remaining) if _remains(instance, configuration) else (self.present,)
         for counter in counters:
@@ -58,7 +59,8 @@ class Placement:
 def _remains(instance: Instance, configuration: str) -> bool:
     """Return whether the instance will still be on its agent after an upgrade to `configuration`.
 
-    That is also true of an old instance of a resident app (one with volumes), because it is replaced in place.
+    An old instance of a resident app (an app with persistent volumes) counts as remaining, because its replacement runs
+    on the same agent.
     """
     if instance.goal is Goal.DECOMMISSIONED:
         return False
@@ -68,8 +70,8 @@ def _remains(instance: Instance, configuration: str) -> bool:
 def _list_occupied_agents(instance: Instance) -> list[TaskAgent]:
     """Return the agents on which the instance counts for constraints.
 
-    An instance that is moving also counts on the agent of its `spare`, the reservation that it moves to. An unreachable
-    instance that was replaced counts on none.
+    While an instance with volumes is being moved, it has a second reservation, `spare`, on another agent. It then
+    counts on both agents. An unreachable instance that was already replaced counts on no agent.
     """
     if instance.condition is Condition.UNREACHABLE_INACTIVE:
         return []

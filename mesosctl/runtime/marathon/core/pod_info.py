@@ -1,9 +1,11 @@
 """Builds the Mesos messages with which Marathon launches an instance of a pod.
 
-A pod runs as a task group, with one task for each container, under Mesos' default executor. The launch queue calls
-`make_executor_info` and `make_task_group` with a `Match`, which divides an offer's resources and ports into
-`allocations`. The first allocation is the executor's, and each container has one of the others. As described in
-docs/pods.md of the original Marathon, the containers share their executor's network and the volumes in its sandbox.
+A pod runs as a task group, with one task for each container, under Mesos' default executor. The containers share their
+executor's network and the volumes in its sandbox. See docs/pods.md of the original Marathon.
+
+The launch queue calls `make_executor_info` and `make_task_group` with a `Match`: the resources and ports that the
+instance takes from an offer. `match.allocations` has the executor's share first, followed by the share of each
+container.
 """
 
 from __future__ import annotations
@@ -54,7 +56,7 @@ _HostPorts = Sequence[tuple[PodEndpoint, int | None]]
 def executor_id(instance: Instance) -> str:
     """Return the id of the executor for the instance's current or next launch.
 
-    Each launch gets a new id, because the executor of the previous one may still be exiting.
+    `incarnation` counts the launches. Each launch needs a new id, because the previous executor may still be exiting.
     """
     return f"{instance.id}.{instance.incarnation}"
 
@@ -85,7 +87,7 @@ def make_task_group(
 ) -> Iterator[TaskInfo]:
     """Yield one task for each of the pod's containers, in their order.
 
-    `task_user` is the user for containers if neither they nor the pod specify one.
+    `task_user` is the Unix user for a container if neither the container nor the pod specifies a user.
     """
     pod_ports = _pair_host_ports(pod, match)
     endpoint_variables: dict[str, str] = {}
@@ -162,8 +164,9 @@ def _make_command(container: PodContainer, variables: Environment, user: str | N
     """Return a container's command, with its artifacts, environment and user."""
     command = make_command_info(container.exec.command) if container.exec else CommandInfo(shell=False)
     if container.image is not None and container.exec is not None and not container.exec.overrideEntrypoint:
-        # The command must not replace the image's entrypoint. Without a `value`, it only supplies the entrypoint's
-        # arguments. A shell command keeps its value.
+        # In Mesos, a command's `value` names the program and replaces the image's entrypoint. Drop the value, so that
+        # the command's arguments are passed to the entrypoint. A shell command is the exception: its `value` is the
+        # script, and Mesos runs it with a shell instead of the entrypoint.
         command = _replace(command, value=command.value if command.shell else None)
     return _replace(
         command,
@@ -204,7 +207,8 @@ def _make_container_info(pod: Pod, container: PodContainer, secrets: SecretValue
         type=ContainerInfo.Type.MESOS,
         volumes=tuple(volumes),
         mesos=ContainerInfo.MesosInfo(mesos_image) if mesos_image else None,
-        # Mesos accepts limits only from tasks with cgroups of their own, and all tasks of a group must agree on that.
+        # Mesos accepts resource limits only from tasks that have their own cgroups. All tasks of a group must have the
+        # same `share_cgroups`, so one container with limits turns it off for the whole pod.
         linux_info=LinuxInfo(share_cgroups=False) if any(member.resourceLimits for member in pod.containers) else None,
     )
 

@@ -1,9 +1,9 @@
 """Finds out whether an app's tasks listen on their ports, independently of their health checks.
 
-Marathon uses this to report an app that runs but cannot be reached, for example at its VIP (a virtual address in front
-of its instances). A port is probed only once somebody asks about it, because many apps never use the port that they are
-given. It is then probed repeatedly until it accepts a connection, and never after that, since monitoring it is the job
-of a health check.
+Marathon uses this to report an app that runs but cannot be reached. A port with a VIP (a virtual IP address in front of
+the app's instances) is probed as soon as its task runs. Any other port is probed only while somebody asks about it,
+because many apps never use the port that they are given. Probing ends when the port accepts a connection. Watching the
+port after that is the job of a health check.
 
 Only a refused connection counts as closed, so a firewall between Marathon and the agents cannot make a deployment fail.
 Nothing is stored, and no task is killed because of a result.
@@ -52,7 +52,7 @@ class _PortTest:
 class PortChecks:
     """Probes the ports of running tasks on demand.
 
-    `has_names` tells whether this cluster has service discovery, which provides the VIPs.
+    `has_names` tells whether this cluster has service discovery, which provides DNS names and VIPs.
     """
 
     def __init__(
@@ -66,10 +66,11 @@ class PortChecks:
         """The tests by app id, and then by task id and index of the port."""
 
     def follow(self, app_id: str, spec: RunSpec | None) -> None:
-        """Forget the app's tasks that have ended, and start probing its ports that have a VIP.
+        """Forget the app's tasks that have ended, and start probing the ports that have a VIP.
 
-        That way the state of these ports is already known when the app is first diagnosed. `spec` is the app's
-        definition, or None if the app was removed.
+        Marathon calls this whenever it has reconciled the app. Probing early means that the state of these ports is
+        known by the time somebody asks for the app's status. `spec` is the app's definition, or None if the app was
+        removed.
         """
         tests = self._tests.pop(app_id, {})
         live_tests = {
@@ -83,21 +84,26 @@ class PortChecks:
             self.find_dead_vip(spec)
 
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
-        """Return the state of each of the app's ports, and start probing those that are not being probed."""
+        """Return the state of each of the app's ports. This also starts the probes of ports that were not probed
+        yet.
+        """
         vips = self._list_vip_ports(spec)
         indexes = range(min(len(ports_of(spec)), _MAX_PROBED_PORTS))
         return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
 
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
-        """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None."""
+        """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None.
+
+        A `Symptom`'s `seconds` is how long the task has run, and its `start_seconds` is how long the task may take.
+        """
         symptoms = [self._examine_port(spec, index, has_vip=True).symptom for index in self._list_vip_ports(spec)]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
 
     def seconds_starting(self, instance: Instance) -> float:
-        """Return how long an instance took to open its expected ports, or infinity if one is not open yet.
+        """Return how long an instance took to open its expected ports, or infinity if such a port is not open yet.
 
-        The expected ports are those with a health check. If there are none, they are those with a VIP. If there are
-        none of these either, they are the ports that are mapped into the container.
+        The expected ports are the first of these groups that is not empty: the ports with a health check, the ports
+        with a VIP, and the ports that are mapped into the container.
         """
         expected = (
             _list_checked_ports(instance.app) or self._list_vip_ports(instance.app) or _list_mapped_ports(instance.app)
@@ -112,9 +118,9 @@ class PortChecks:
         return took
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
-        """Record the result of a probe, and schedule another one unless the port is open.
+        """Record the result of a probe, and schedule another probe unless the port is open.
 
-        `probe.number` is the index of the port.
+        `probe.number` is the index of the port in the app's definition.
         """
         test = self._tests.get(probe.app_id, {}).get((probe.task_id, probe.number))
         instance = self._instances.find_by_task(probe.task_id)
@@ -143,9 +149,11 @@ class PortChecks:
             self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
     def _examine_port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
-        """Return the state of one of the app's ports, which is closed only if all examined instances refuse it."""
+        """Return the state of one of the app's ports. It is CLOSED only if all examined instances refuse
+        connections.
+        """
         port, running = ports_of(spec)[index], self._list_running(spec)
-        # The generator is lazy, so an instance is probed only once those before it have refused.
+        # The generator is lazy, so an instance is probed only after all earlier instances have refused a connection.
         states = (self._query_state(instance, index) for instance in running)
         default_state = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), default_state)

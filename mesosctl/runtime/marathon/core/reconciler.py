@@ -1,17 +1,19 @@
 """The reconciler: compares an app's desired state with its instances, and decides what to launch and to kill.
 
 `reconcile` is a pure function that Marathon calls after every change. It keeps no state, so a new leader simply
-continues. `ReconcileQueue` collects the apps for which it has to be called.
+continues. `ReconcileQueue` collects the apps that have to be reconciled.
 
-A rolling upgrade follows docs/deployments.md of the original Marathon. Relative to the app's `instances`, at least the
-fraction `minimumHealthCapacity` stays healthy, and at most the fraction `maximumOverCapacity` runs in addition.
+An app's *configuration* is its definition apart from the number of instances. A rolling upgrade replaces the instances
+that have another configuration, as in docs/deployments.md of the original Marathon. The upgrade has a minimum and a
+maximum. With 10 instances, a `minimumHealthCapacity` of 0.8 keeps at least 8 healthy, and a `maximumOverCapacity` of
+0.2 lets at most 12 exist.
 
 The instances of an app are sorted into these sets:
 
-    staying    those that should run, whether or not they have a task yet
-      old      in an upgrade, those of another configuration; `serving` if they run and are not known to be unhealthy
-      new      the others; `ready` once they run and have passed their checks
-    leaving    those that should not run, but whose tasks have not ended yet
+    staying    instances that should run, whether or not they have a task yet
+      old      staying instances that the upgrade must replace
+      new      all other staying instances
+    leaving    instances that should not run, but whose tasks have not ended yet
 
 Three kinds of instances are neither staying nor leaving:
 
@@ -22,11 +24,11 @@ Three kinds of instances are neither staying nor leaving:
 
 Invariants:
 
-- An instance counts as staying from when it is queued until Marathon decides to stop it. So the next call does not
-  launch or kill for the same reason again.
-- An upgrade kills a serving instance only if the other serving ones and the ready ones make up the minimum. So an
-  upgrade stalls at that minimum if its new instances never become ready. `giving_way.py` makes an exception if the
-  agents have no room for the new instances.
+- An instance is staying as soon as it is queued for launch, and leaving as soon as Marathon decides to stop it. So
+  the next call of `reconcile` does not repeat a launch or a kill that is still in progress.
+- An upgrade kills a working old instance only if the minimum is still met without it. A new instance counts towards
+  the minimum once it has passed its checks. So an upgrade stalls at the minimum if its new instances never pass.
+  `giving_way.py` stops one more old instance if the agents have no room for the new instances.
 - An upgrade launches nothing beyond the maximum, and leaving instances count towards the maximum.
 """
 
@@ -45,7 +47,10 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _REST_FACTOR = 3
-"""After an overlong run, the queue pauses for this many times the run's duration, up to `_LONGEST_REST_SECONDS`."""
+"""After a run that took too long, the queue pauses for this multiple of the run's duration.
+
+The pause lasts at most `_LONGEST_REST_SECONDS`.
+"""
 _LONGEST_REST_SECONDS = 0.25
 
 
@@ -57,21 +62,24 @@ class DesiredState(msgspec.Struct, frozen=True):
     replace: bool = False
     """Whether instances of other configurations are to be replaced."""
     since: float = math.inf
-    """Instances created at this time or later must be ready before the state counts as reached."""
+    """When the current deployment began.
+
+    Instances created at this time or later must be ready before the desired state counts as reached.
+    """
     kills: frozenset[str] = frozenset()
     """The ids of the instances to kill first."""
     keep: bool = False
     """Whether to kill nothing, even if there are too many instances.
 
-    A new leader repeats the first steps of a deployment. They must not kill instances that later steps had already
-    started under the previous leader.
+    This is set while a deployment has not reached the app yet. A new leader repeats a deployment from its first step.
+    That repetition must not kill instances that a later step had already started under the previous leader.
     """
     remove: bool = False
     """Whether to remove the app, and release what is reserved for it."""
     count_before: int = 0
     """In a deployment, the `count` that the app had before that deployment."""
     lacks_room: bool = False
-    """Whether the resources reserved for an instance with persistent volumes are still too small for `app`.
+    """Whether `app` needs more resources than are reserved so far for an instance with persistent volumes.
 
     No running instance is replaced while this is true.
     """
@@ -89,15 +97,15 @@ class HealthView(NamedTuple):
     """The functions through which the reconciler asks about the health of an instance."""
 
     healthy: Callable[[Instance], bool | None]
-    """Whether it passes its health checks, or None if that is unknown."""
+    """Whether the instance passes its health checks, or None if that is unknown."""
     ready: Callable[[Instance], bool]
-    """Whether it is running, and has passed its health checks and readiness checks, if any."""
+    """Whether the instance is running, and has passed its health checks and readiness checks, if it has any."""
     heard: Callable[[Instance], bool]
-    """Whether all its health checks have been answered at least once, or it has none."""
+    """Whether each health check of the instance has had a result yet, good or bad. True if it has no checks."""
     serves: Callable[[Instance], bool]
-    """Whether the ingress and VIPs may send it requests. Unlike `ready`, this starts no readiness check."""
+    """Whether load balancers may send requests to the instance. Unlike `ready`, this starts no readiness check."""
     may_serve: Callable[[Instance], bool]
-    """Whether it was serving when Marathon could last reach it."""
+    """Whether the instance was serving requests when Marathon could last reach it."""
 
 
 def reconcile(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
@@ -123,14 +131,15 @@ def _find_expendable(
 ) -> list[Instance]:
     """Return the fallbacks that the app no longer needs.
 
-    The app keeps one fallback for each serving instance that it lacks. `others` are its instances that are not
-    fallbacks, and `is_done` tells whether these have reached the desired state.
+    The app keeps as many fallbacks as it is short of serving instances. `others` are the app's instances that are not
+    fallbacks, and `is_done` tells whether `others` have reached the desired state.
     """
     serving_count = sum(map(view.serves, others))
     outdated: list[Instance] = []
     if desired.replace:
-        # An upgrade gives up an old fallback as soon as it could stop an old serving instance, and at the latest when
-        # the upgrade ends. Giving it up at the start would cause an outage if no new instance can be launched.
+        # An upgrade treats a fallback of the old configuration like an old instance: it keeps only as many as it needs
+        # to meet the minimum, and none once it is done. Dropping them all at the start would cause an outage if no new
+        # instance can be launched.
         configuration = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
         min_serving, _ = compute_upgrade_limits(desired)
@@ -148,8 +157,8 @@ def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: Hea
     outdated = {
         instance.id for instance in instances if desired.replace and config_version(instance.app) != configuration
     }
-    # UNREACHABLE_INACTIVE marks an unreachable instance that was replaced. It counts only if it is outdated, so that
-    # the upgrade kills it and it does not serve again when its agent returns.
+    # UNREACHABLE_INACTIVE marks an unreachable instance that was replaced. Such an instance counts as staying only if
+    # it is outdated. The upgrade then kills it, so the old version does not serve again when the agent returns.
     staying = [
         instance
         for instance in instances
@@ -181,7 +190,8 @@ def _scale(
     elif surplus > 0:
         kill = select_surplus(desired.app, staying, surplus, view.healthy)
 
-    # Only this deployment's instances must be ready. One that was unhealthy before must not block scaling.
+    # Only the instances that this deployment started must be ready. An instance that was already unhealthy must not
+    # block scaling.
     done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)
 
@@ -190,8 +200,8 @@ def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
     """Return whether the instance has to be ready before the desired state counts as reached."""
     if instance.created >= desired.since:
         return True
-    # An older instance is awaited too if its task is launched during this upgrade. That happens to an instance that a
-    # cancelled deployment had created.
+    # An older instance must be ready too if its task is launched during this upgrade. That happens if a cancelled
+    # deployment created the instance but never launched it.
     return desired.replace and (instance.task is None or instance.task.staged_at >= desired.since)
 
 
@@ -200,8 +210,8 @@ def _advance_upgrade(
 ) -> ReconcileResult:
     """Return the next actions of a rolling upgrade. The result is never `done`.
 
-    `old` are those of the staying instances that must be replaced. As many of them are killed as the minimum of serving
-    instances allows, and as many new ones launched as the maximum of existing instances allows.
+    `old` are the staying instances that must be replaced. The function kills old instances until only the minimum would
+    still serve. It launches new instances until the maximum exists.
     """
     old_ids = {i.id for i in old}
     new = [i for i in staying if i.id not in old_ids]
@@ -210,7 +220,8 @@ def _advance_upgrade(
 
     serving: list[Instance] = []
     kill: list[Instance] = []
-    # Old instances that do not serve are killed at once. Otherwise a broken release could leave no room for its repair.
+    # An old instance that is not running or is unhealthy is killed at once. Otherwise the instances of a broken version
+    # could use up the maximum, and the upgrade that repairs them could launch nothing.
     for instance in old:
         serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
         (serving if serves else kill).append(instance)
@@ -218,14 +229,14 @@ def _advance_upgrade(
     old_still_needed = max(0, min_serving - ready)
     excess = len(serving)
     if old_still_needed:
-        # Count only the instances whose checks have been answered. Of the others, as under a new leader, it is unknown
-        # whether they serve.
+        # Count only the instances whose health checks have had a result. The other instances may not be serving at all.
+        # A new leader, for example, has no results yet.
         excess = sum(map(view.heard, serving)) - old_still_needed
 
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
-    # The next task would not fit into the instance's reservation, so stopping the running one would only cause an
+    # The replacement would not fit into the instance's reservation, so stopping the running task would only cause an
     # outage.
     if desired.lacks_room:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
@@ -239,13 +250,13 @@ def _advance_upgrade(
 
 
 def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
-    """Return the minimum number of serving instances during an upgrade, and the maximum of existing ones."""
+    """Return how many instances must keep serving during an upgrade, and how many may exist at most."""
     strategy = desired.app.upgradeStrategy
     # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
     min_serving = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
-        # The app has persistent volumes, and an additional instance would get empty ones. So each instance is replaced
-        # in place, and one must be allowed to stop.
+        # The app has persistent volumes, and an additional instance would get empty volumes. So each instance is
+        # replaced in place, and at least one instance must be allowed to stop.
         return min(min_serving, desired.count - 1), desired.count
     max_existing = desired.count + math.floor(round(desired.count * strategy.maximumOverCapacity, 6))
     # If no instance may stop and none may be added, the upgrade could never begin.
@@ -253,9 +264,10 @@ def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
 
 
 class ReconcileQueue:
-    """The queue of apps to reconcile. `reconcile` is called with an app's id, and may add more apps.
+    """The queue of apps to reconcile. The callback `reconcile` gets an app's id, and may add more apps to the queue.
 
-    If there is much to do, as for thousands of new apps, the queue pauses to let other work run.
+    One run of the queue blocks the event loop, so it ends after about `TURN_SECONDS`. If more apps are waiting, as
+    after thousands were created, other work runs before the queue continues.
     """
 
     def __init__(self, clock: Clock, reconcile: Callable[[str], None]) -> None:
@@ -295,8 +307,9 @@ class ReconcileQueue:
         finally:
             self._is_running = False
 
-        # A very large app can take longer than a turn. Rest afterwards: an HTTP request needs several turns of the
-        # event loop, and must not have to wait for that app before each of them.
+        # A single very large app can take much longer than `TURN_SECONDS`. Pause after such a run. An HTTP request
+        # needs several iterations of the event loop, and without the pause it would wait for that app in each
+        # iteration.
         if (took := self._clock.monotonic() - began) > 2 * TURN_SECONDS:
             self._rests_until = self._clock.monotonic() + min(_REST_FACTOR * took, _LONGEST_REST_SECONDS)
         self.run_soon()

@@ -1,12 +1,12 @@
-"""Records the tasks that Marathon gave up while they were unreachable, and that may still be running.
+"""Records the unreachable tasks that Marathon has replaced and no longer counts, but that may still be running.
 
-Such tasks get no requests, and are killed if they return. The only purpose of a record is to show people that an app
-may have more copies than Marathon counts. A record is dropped when the master reports the end of the task, or a day
+Such tasks get no requests, and are killed if they become reachable again. A record only serves to show people that an
+app may have more copies than Marathon counts. A record is dropped when the master reports the end of the task, or a day
 after the loss of its agent.
 
-A record is stored as an instance with the condition UnreachableInactive and the goal Decommissioned. This form is safe
-after a downgrade, because earlier releases of mesosctl simply remove such instances. A record is never entered into
-`Instances`, the table of live instances.
+A record is stored as an `Instance` with the condition UnreachableInactive and the goal Decommissioned. That keeps a
+downgrade safe: a release of mesosctl that does not know about records simply deletes such an instance. A record is
+never entered into `Instances`, the table of live instances.
 """
 
 from __future__ import annotations
@@ -47,7 +47,10 @@ class ReplacedTasks:
         return list(self._of_app.get(app_id, {}).values())
 
     def add(self, instance: Instance) -> None:
-        """Record an unreachable instance that has just been removed, unless it has volumes or was lost too long ago."""
+        """Record an unreachable instance that Marathon has just removed from its live instances.
+
+        No record is made if the instance has persistent volumes, or if its agent was lost more than a day ago.
+        """
         if instance.reservation or self._has_expired(instance):
             return
         record = replace(instance, condition=Condition.UNREACHABLE_INACTIVE, goal=Goal.DECOMMISSIONED)
@@ -74,7 +77,8 @@ class ReplacedTasks:
 
     def _index(self, record: Instance) -> None:
         self._of_app.setdefault(record.app_id, {})[record.id] = record
-        # Skip the containers that have finished: their pod keeps running, so their end must not drop the record.
+        # A pod has one task for each container, and keeps running after a container has finished. Leave out finished
+        # tasks, so that a repeated report of their end does not drop the record.
         self._of_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
 
     def _has_expired(self, instance: Instance) -> bool:
