@@ -216,7 +216,7 @@ def _advance_upgrade(
     old_ids = {i.id for i in old}
     new = [i for i in staying if i.id not in old_ids]
     min_serving, max_existing = compute_upgrade_limits(desired)
-    ready = sum(view.ready(i) for i in new)
+    ready_new_count = sum(view.ready(i) for i in new)
 
     serving: list[Instance] = []
     kill: list[Instance] = []
@@ -226,16 +226,16 @@ def _advance_upgrade(
         serves = instance.condition is Condition.RUNNING and view.healthy(instance) is not False
         (serving if serves else kill).append(instance)
 
-    old_still_needed = max(0, min_serving - ready)
-    excess = len(serving)
+    old_still_needed = max(0, min_serving - ready_new_count)
+    killable_count = len(serving)
     if old_still_needed:
         # Count only the instances whose health checks have had a result. The other instances may not be serving at all.
         # A new leader, for example, has no results yet.
-        excess = sum(map(view.heard, serving)) - old_still_needed
+        killable_count = sum(map(view.heard, serving)) - old_still_needed
 
     surplus_new = len(new) - desired.count
-    if excess > 0:
-        kill += select(desired.app, serving, excess, desired.kills, view.healthy)
+    if killable_count > 0:
+        kill += select(desired.app, serving, killable_count, desired.kills, view.healthy)
     # The replacement would not fit into the instance's reservation, so stopping the running task would only cause an
     # outage.
     if desired.lacks_room:
@@ -244,8 +244,8 @@ def _advance_upgrade(
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
 
     # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
-    existing = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
-    launch = max(0, min(desired.count - len(new), max_existing - existing))
+    existing_count = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
+    launch = max(0, min(desired.count - len(new), max_existing - existing_count))
     return ReconcileResult(launch, tuple(kill), done=False)
 
 
