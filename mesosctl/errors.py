@@ -37,7 +37,7 @@ class Severity(StrEnum):
     WARNING = "warning"
     """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
     ERROR = "error"
-    """The cluster does not work, or would lose something."""
+    """A serious problem: for example, the cluster does not work, the inventory is invalid, or a run would lose data."""
 
 
 class MesosctlError(Exception):

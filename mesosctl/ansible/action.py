@@ -1,28 +1,30 @@
 """The Ansible action `mesosctl_chapters`, which applies components to a host over Ansible's connection.
 
-A component is a part of the stack that mesosctl manages. The argument `chapters` lists components, despite its name.
+A component is a piece of software or a setting that mesosctl manages, such as Java or ZooKeeper. The argument
+`chapters` lists components, despite its name.
 
     - mesosctl_chapters:
         chapters: [java, zookeeper_package, zookeeper]     # the components, in this order
-        inventory: inventory.yaml                          # mesosctl's inventory, on the control machine
+        inventory: inventory.yaml                          # mesosctl's inventory, on the machine that runs Ansible
         step_timeout: 900                                  # seconds for one package or service
 
 If `inventory` is empty, the settings come from the variable `mesosctl_cluster` (see `mesosctl.ansible.variables`).
 
-The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first such
-task of a playbook also runs the safety checks for the whole cluster (see `mesosctl.ansible.gate`).
+The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first time
+that a playbook uses the action, the safety checks for the whole cluster run too (see `mesosctl.ansible.gate`).
 
-Some services restart on one host after another (`roles/common/tasks/service.yml`), in an order that the action
-`mesosctl_turns` computes. These arguments are for such services:
+Some services need a rolling restart, one host after another (`roles/common/tasks/service.yml`). Another action,
+`mesosctl_turns`, computes the order of the hosts. These arguments are for rolling restarts:
 
         look: true                  # change nothing, and store the service's state for `mesosctl_turns`
-        shared: true                # only restart services of other software (Docker); false applies the rest
+        shared: true                # only restart the services that other software uses too, such as Docker
+        shared: false               # apply everything except those restarts
         start: true                 # also start the services that `mesosctl bootstrap` only enables
         wait: false                 # do not wait until the services are ready
         request_restart: true       # apply nothing, and mark the services as needing a restart
 
-With `lost_roles: true` instead of `chapters`, the action removes the services of the cluster roles (master, agent, and
-so on) that the host no longer has.
+With `lost_roles: true` instead of `chapters`, the action cleans up after a host has lost a role in the cluster. For
+example, it removes the master's service from a host that is no longer a master.
 """
 
 from __future__ import annotations
@@ -55,10 +57,11 @@ ARGUMENTS = {
     "request_restart": {"type": "bool", "default": False},
 }
 PRECEDE_ROLLING_RESTART = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
-"""One component from the first task of each Ansible role that later restarts a service host by host.
+"""The components that show that a rolling restart will follow.
 
-Such restarts do not work with Ansible's strategies `free` and `host_pinned`. When the action sees one of these
-components, it can refuse those strategies before the role has changed anything.
+Some Ansible roles end with a rolling restart. This set has one component from the first task of each such role. Rolling
+restarts do not work with Ansible's strategies `free` and `host_pinned`. When the action sees one of these components,
+it can refuse those strategies before the role has changed anything.
 """
 
 
@@ -147,15 +150,14 @@ def _apply_to_non_member(
 ) -> Done:
     """Handle a task on a host that is not a member of the cluster.
 
-    A former member can have the cluster's firewall rules cleaned up. Any host can get the components of `FOR_ANY_HOST`,
-    such as the proxy settings. Other components are skipped with a warning.
-
-    `gate.get_admission()` runs the playbook's safety checks unless an earlier task has done so. It returns what they
-    have found out about the cluster, or raises an error if they fail.
+    On a former member, the cluster's firewall rules can be cleaned up. Any host can get the components in
+    `COMPONENTS_FOR_ANY_HOST`, such as the proxy settings. Other components are skipped with a warning.
     """
     name, gate = task_vars["inventory_hostname"], playbook.gate
 
     if set(request.components) <= {"firewall_cleanup"}:
+        # `get_admission` runs the playbook's safety checks, unless an earlier task has run them. It raises an error if
+        # a check fails, and otherwise returns the cluster and its former members.
         admission = gate.get_admission()
         for former in admission.former.values():
             if playbook.ansible_name(admission.cluster, former) == name:
@@ -168,8 +170,10 @@ def _apply_to_non_member(
         return Done()
 
     if any(map(playbook.is_member, task_vars["ansible_play_hosts_all"])):
-        # If the safety checks fail, the play must end for all its hosts, including this non-member.
+        # The play also has members of the cluster. Run the safety checks on this host too, so that a failed check ends
+        # the play for all of its hosts.
         gate.get_admission()
+    # Load the cluster with this host added, without any role, so that the host's files and packages can be computed.
     cluster = playbook.load_cluster(outsider=name)
     if not cluster.has_host(components.name):
         fix = "use the same host names, or set mesosctl_host.name for each"

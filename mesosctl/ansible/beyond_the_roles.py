@@ -1,12 +1,14 @@
 """Refuses changes that `mesosctl bootstrap` can make safely, but the Ansible roles cannot.
 
-Two changes need restarts in a special order, which only `bootstrap` implements (`operations.hooks`): changing several
-ZooKeeper servers, and changing Marathon's principal on Apache Mesos. Turning on ZooKeeper's TLS also takes several
-restarts, but it is allowed, because each playbook run makes just one of them.
+Two changes need restarts in a special order, and only `bootstrap` implements that order (in `operations.hooks`). The
+first is adding or removing several ZooKeeper servers. The second is changing Marathon's principal (the name under which
+Marathon logs in to the masters) on Apache Mesos. Turning on ZooKeeper's TLS also takes several restarts, but is
+allowed, because the roles make only one of those restarts in each playbook run.
 
-The module also refuses to unblock a *lost* host, which is one that was removed by force. mesosctl's commands add such a
-host to `lost_hosts` in an inventory file, but they cannot add it to Ansible's variables. A playbook that reads those
-variables would therefore lift the block.
+The module also protects the block on *lost* hosts. A lost host was removed from the cluster by force, and stays blocked
+as long as the setting `lost_hosts` lists it. mesosctl's commands add the host to that setting in an inventory file, but
+they cannot edit Ansible's variables. A playbook that takes its settings from Ansible's variables would therefore lift
+the block.
 """
 
 from __future__ import annotations
@@ -43,10 +45,11 @@ def find_refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Probl
 
 
 def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
-    """Yield a refusal if several members of the ZooKeeper ensemble would change.
+    """Yield a refusal if several servers would join or leave the ZooKeeper ensemble.
 
-    The usual safety checks have looked only at the first change, since `bootstrap` makes them one by one. The roles
-    would make them all at once.
+    If `survey.changes_members` is set, the usual safety checks have assumed that the servers change one at a time, as
+    they do in `bootstrap`. Those checks have therefore examined only the first change. The Ansible roles would make all
+    changes at once, so this function checks the whole change.
     """
     if survey.changes_members:
         for problem in zookeeper_members.find_refusals(survey.cluster, survey.ensembles):
@@ -54,7 +57,7 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
 
 
 def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
-    """Yield a refusal if Marathon's principal would change while masters run that do not support such a change."""
+    """Yield a refusal if Marathon's principal would change, and the running masters do not support that."""
     cluster, facts = context.cluster, context.facts
     marathon_hosts = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
     is_master_running = any(MASTER in host_facts.running for host_facts in facts.values())

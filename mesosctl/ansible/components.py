@@ -1,15 +1,15 @@
 """Applies components to one host, over the connection of an Ansible task.
 
-Words used here:
+A *component* is a piece of software or a setting that mesosctl manages, such as ZooKeeper. Each component computes
+*resources*: the files, packages and services that a host must have.
 
-- A *component* is a part of the stack, such as ZooKeeper. It computes *resources*: the files, packages and services
-  that a host must have.
-- The *survey* is the gathering of facts from all hosts, before the first task of a playbook writes anything.
-- The `Gate` makes the survey and runs the safety checks, once for the playbook. Their result is the `Admission`.
-  `gate.memory` is a key-value store that all tasks of the playbook share.
-- The *servers* are the hosts of ZooKeeper, the masters and Marathon.
-- The *record* is what the servers store about their cluster. It has numbered revisions. The control machine, where
-  Ansible runs, caches a copy.
+Before the first task of a playbook writes anything, the `Gate` gathers facts from all hosts (the *survey*) and runs the
+safety checks on those facts. If the checks pass, the gate gives every task the same `Admission`, an object that holds
+the checked cluster.
+
+Some tasks also deliver the cluster *record*, a document that lists the cluster's id and members. Each change to the
+record is a new, numbered revision. The record is kept by the *servers*, which are the hosts of ZooKeeper, the masters
+and Marathon. The machine that runs Ansible caches a copy.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class Part:
     """Selects which of the components' resources a task applies, and how their services start."""
 
     shared: bool | None = None
-    """Selects by whether a resource restarts a service that the cluster shares with other software, such as Docker.
+    """Whether to apply the restarts of services that other software uses too, such as Docker.
 
     True selects only those restarts, False selects all other resources, and None selects everything.
     """
@@ -86,21 +86,22 @@ class Part:
     wait: bool = True
     """Whether to wait until the services are ready.
 
-    It is False for members of a quorum that start together, since none is ready without the others.
+    This is False when the servers of a quorum start together, since no server becomes ready without the others.
     """
     requests_restart: bool = False
-    """Whether to apply nothing, and only mark the services on the host as needing a restart, as a changed file does."""
+    """Whether to apply nothing, and only mark the services as needing a restart. A changed file sets the same mark."""
 
     def select_resources(self, resources: Sequence[Resource]) -> list[Resource]:
-        """Return the selected resources, with their services adjusted to this part's options."""
+        """Return the resources that `shared` selects, with the other options applied to their services."""
         chosen = [item for item in resources if self.shared is None or concerns_foreign_service(item) is self.shared]
         if self.requests_restart:
             return [_make_restart_request(item.name) for item in chosen if isinstance(item, Service)]
         return [self._adjust_service(item) if isinstance(item, Service) else item for item in chosen]
 
     def _adjust_service(self, item: Service) -> Service:
-        """Return the service with `start` and `wait` applied. `start` does not affect the services of other
-        software.
+        """Return the service with the options `start` and `wait` applied.
+
+        `start` does not affect a service that belongs to other software. Such a service has `only_if_installed` set.
         """
         start = item.start or (self.start and not item.only_if_installed)
         return replace(item, start=start, ready=item.ready if self.wait else "")
@@ -127,20 +128,22 @@ class HostComponents:
     """Applies components on the host that `execute` and `put` reach. Its methods raise MesosctlError."""
 
     gate: Gate
+    """Runs the safety checks. `gate.memory` is a key-value store that all tasks of the playbook share."""
     name: str
     """The host's name in the cluster, which may differ from its name in Ansible."""
     execute: Execute
     put: Put
 
     def apply(self, request: Request) -> Done:
-        """Apply components to a host of the cluster, together with the record's next revision if that is due.
+        """Apply components to a host of the cluster. If the record has a new revision, deliver that revision too.
 
         If another playbook or mesosctl command has changed the record since the survey, the safety checks are repeated
         first.
         """
         admission, facts = self._get_admission_and_facts()
         host = admission.cluster.host(self.name)
-        # The record is delivered with the component that makes a host a member, which `record.configures` looks for.
+        # The record is delivered together with the component that makes a host a member of the cluster.
+        # `record.configures` tells whether the request includes that component.
         gets_record = record.configures(request.components) and self._may_get_record(admission, host)
         if gets_record and request.mode.write and not _cache_next_record(admission):
             # This machine's copy of the record has changed since the survey, so repeat the checks and start over.
@@ -171,7 +174,7 @@ class HostComponents:
         return self.apply(replace(request, components=list_removal_modules(host)))
 
     def clean_up(self, request: Request, former: Host) -> Done:
-        """Remove the cluster's services from a host that has left it.
+        """Apply the components that remove the cluster's services from a host that has left the cluster.
 
         If the request lists no components, all of the cluster's services are removed.
         """
@@ -184,14 +187,16 @@ class HostComponents:
         return self._run(request, cluster, facts, declared)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> Done:
-        """Apply components of `FOR_ANY_HOST` to a host that is not a member, after the safety checks for that host.
+        """Run the safety checks for a host that is not a member, and then apply the requested components to it.
 
-        `cluster` lists the host without any role, only so that its resources can be computed.
+        The components must be among `COMPONENTS_FOR_ANY_HOST`. `cluster` lists the host without any role, only so that
+        the host's resources can be computed.
         """
         host = cluster.host(self.name)
         facts = gather(cluster, host, self.execute)
 
-        # This host gets no certificates, so it does not matter which it already has.
+        # One safety check examines the certificates that a host already has. Waive that check, because this host will
+        # get no certificates.
         accepted = Accepted(self.gate.accepted, waived=(authority.CLUSTER_SECURED,))
         checks = safety_checks.select_checks({(name, Effect.INSTALL) for name in request.components if name != "socat"})
         survey = SurveyedRun(cluster=cluster, hosts=[host], facts={host.name: facts})
@@ -206,8 +211,9 @@ class HostComponents:
     def _try_proxy(self, survey: SurveyedRun) -> bool:
         """Test the proxy from this host, and raise MesosctlError if the test fails.
 
-        Only one host makes the test, because each attempt with a wrong password brings the proxy account closer to
-        being locked. The method returns True only because `RunMemory.once` needs a value to remember.
+        The caller uses `RunMemory.once`, so that only one host makes the test. Otherwise a wrong password would be
+        tried many times, and the proxy might lock the account. The method returns True only because `RunMemory.once`
+        needs a value to remember.
         """
         context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
@@ -217,10 +223,11 @@ class HostComponents:
         return True
 
     def _get_admission_and_facts(self) -> tuple[Admission, Facts]:
-        """Return the admission and the host's current facts. Earlier tasks may have changed the host since the survey.
+        """Return the admission and the host's current facts.
 
-        The safety checks are repeated if the host did not answer the survey, or if another playbook or mesosctl command
-        has changed the cluster since.
+        The facts are gathered again, because earlier tasks may have changed the host since the survey. The safety
+        checks are repeated if the host did not answer the survey, or if another playbook or mesosctl command has
+        changed the cluster in the meantime.
         """
         admission = self.gate.get_admission()
         facts = gather(admission.cluster, admission.cluster.host(self.name), self.execute)
@@ -234,10 +241,13 @@ class HostComponents:
         return admission, replace(facts, packages=admission.packages[self.name])
 
     def _prepare_cluster(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
-        """Return the cluster, completed with the keys and the software that the components in `names` need.
+        """Return the cluster, completed with the keys and the software that the named components need.
 
-        The result is computed once and shared between hosts. ZooKeeper's TLS is turned on in several phases. The result
-        has the next phase only after a task has begun to configure a ZooKeeper server.
+        The result is computed once and shared between hosts.
+
+        The result also determines ZooKeeper's TLS settings. TLS is turned on in several phases, and a playbook can
+        advance by one phase. Tasks get the current phase until the first task begins to configure a ZooKeeper server.
+        That task and all later tasks get the next phase.
         """
         memory = self.gate.memory.within(admission.id)
         if "zookeeper" in names and host.has(Role.ZOOKEEPER):
@@ -253,10 +263,11 @@ class HostComponents:
         return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
 
     def _may_get_record(self, admission: Admission, host: Host) -> bool:
-        """Return whether the host may be given the record. If the host is a server, remember that a server has it.
+        """Return whether the host may be given the record.
 
-        Other hosts get the record only after a server. Otherwise the record, and the cluster's id with it, could be
-        lost together with the control machine.
+        A server may always be given the record, and this method then notes that a server has it. Other hosts must wait
+        until at least one server has the record. Otherwise the record and the cluster's id could be lost together with
+        the machine that runs Ansible.
         """
         if host.roles & SERVER_ROLES:
             self.gate.memory.put("a server has the record", True)
@@ -264,8 +275,9 @@ class HostComponents:
         return bool((surveyed_record and surveyed_record.revision) or self.gate.memory.get("a server has the record"))
 
     def _read_unknown_host_keys(self, admission: Admission) -> Mapping[str, str]:
-        """Return the SSH host keys that mesosctl does not know yet. They are read from the hosts once, for all
-        tasks.
+        """Return the SSH host keys that mesosctl does not know yet, by host name.
+
+        Only the first task reads the keys from the hosts. Later tasks reuse the result.
         """
 
         def read() -> Mapping[str, str]:
@@ -276,17 +288,20 @@ class HostComponents:
         return self.gate.memory.within(admission.id).once("host keys", read)
 
     def _may_start(self, admission: Admission, host: Host, facts: Facts) -> bool:
-        """Return whether the host's agent may be started, and warn if not.
+        """Return whether the host's Mesos agent may be started, and warn if not.
 
-        A master that the playbook has not updated, for example because of `--limit`, may have no credential for a new
-        agent. The agent could not register there, so it is not started.
+        A new agent that has its own credential can only register with masters that know this credential. The playbook
+        may have skipped a master, for example because of `--limit`. If a skipped master lacks the credential, the agent
+        is not started.
         """
         cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
+        # There is nothing to check if the agent may be running already, or if it has no credential of its own.
         if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)):
             return True
         if facts.mesos.logins.uses_shared:
             return True
 
+        # `_remember_updated_master` sets this key for each master that has received the agents' credentials.
         not_updated = [
             master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")
         ]
@@ -299,7 +314,9 @@ class HostComponents:
         return not refusing
 
     def _remember_updated_master(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
-        """Remember that a master has been updated, which the later tasks for the agents need to know."""
+        """If the task has updated a master, remember that. Later tasks need to know which credentials the masters
+        accept.
+        """
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
         if request.mode.write and "mesos_master_service" in request.components:
@@ -308,8 +325,8 @@ class HostComponents:
     def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
         """Run the shell script that applies the declared resources on the host, and return its results.
 
-        Unless it is a dry run, this uploads missing archives first, locks the host while the script runs, and writes to
-        the audit log.
+        A real run also uploads missing archives first, locks the host while the script runs, and writes to the audit
+        log. A dry run does none of these.
         """
         resources, write = request.part.select_resources(declared), request.mode.write
         program = HostProgram(
@@ -324,8 +341,8 @@ class HostComponents:
 
         try:
             if write:
-                # Locks on the hosts do not protect against runs from the same machine. If a mesosctl command is running
-                # here, this task would take over its locks.
+                # A host's lock keeps out only other machines. If a mesosctl command is running on this machine, this
+                # task would take over that command's locks. So check this machine's own lock on the cluster first.
                 lock.refuse_if_locked(cluster)
                 for archive in upload.find_missing_archives(resources, facts):
                     self.put(archive.source, upload.get_upload_path(archive))

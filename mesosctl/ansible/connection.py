@@ -2,7 +2,8 @@
 
 A program and its output contain the cluster's passwords and private keys. With `-vvv` or `ANSIBLE_DEBUG`, Ansible logs
 everything that passes through a connection. So every program goes through this module, which keeps the program and its
-output out of the log. `no_log` would not do: it also hides diffs and error messages, and the debug output ignores it.
+output out of the log. Ansible's `no_log` is no substitute: it also hides diffs and error messages, and it has no effect
+on debug output.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ NOT_ROOT = "mesosctl: not root"
 ROOT_CHECK = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
 
 LOGIN_LOG_PREFIXES = ("ESTABLISH ", "SSH: ", "Escalation ")
-"""The prefixes of Ansible's log messages about logging in. They help to debug a connection, and quote no data."""
+"""The prefixes of Ansible's log messages about logging in. These messages help with debugging, and quote no data."""
 
 
 class BorrowedConnection:
@@ -35,9 +36,10 @@ class BorrowedConnection:
     def execute(self, program: str, on_line: Callable[[str], None]) -> None:
         """Run a shell program as root, and pass each line of its output to `on_line`.
 
-        The program is sent on standard input, so that it leaves no file and appears in no process list. It reports its
-        own failures in its output, so a non-zero status raises MesosctlError only if there is no output: then the
-        program never ran.
+        The program is sent on standard input, so that it leaves no file and appears in no process list.
+
+        A program reports its own failures in its output, so a non-zero exit status alone is not an error here. A
+        non-zero status without any output means that the program never ran, and raises MesosctlError.
         """
         status, stdout, stderr = self._pipe_to_shell(ROOT_CHECK + program)
         if stdout.startswith(NOT_ROOT):
@@ -49,7 +51,7 @@ class BorrowedConnection:
             on_line(line)
 
     def copy(self, source: Path, path: str) -> None:
-        """Copy a file to a path of the host, where it belongs to root."""
+        """Copy a local file to `path` on the host. The copy belongs to root."""
         folder = internals.create_remote_folder(self._action)
         try:
             remote = posixpath.join(folder, "archive")
@@ -92,11 +94,14 @@ class BorrowedConnection:
 
 
 class _DataHidden:
-    """A context manager that drops Ansible's verbose and debug messages, except those about logging in.
+    """A context manager that drops Ansible's verbose and debug messages, except the messages about logging in.
 
-    The filter is active as long as any thread is inside. Each connection plugin logs data in its own way, some in
-    chunks that end in the middle of a secret. So the filter lists the harmless messages, not the dangerous ones.
-    Ansible's `Display` is a singleton, but each task has its own process, so other tasks are not affected.
+    The filter is active as long as any thread is inside the `with` block. It changes Ansible's `Display`, which is a
+    singleton. Other tasks are not affected, because each task has its own process.
+
+    Searching the messages for secrets would not be safe. Each connection plugin logs data in its own way, and some
+    plugins log chunks that end in the middle of a secret. So the filter keeps only messages that are known to be
+    harmless.
     """
 
     def __init__(self) -> None:

@@ -25,7 +25,11 @@ class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
-        """Write the inventory file, and warn about the environment variables that its secrets refer to."""
+        """Write the inventory file.
+
+        The file contains no secrets, only the names of environment variables that must hold them. A warning lists those
+        variables.
+        """
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(argument_spec={"path": {"type": "path", "required": True}})
         path = Path(arguments["path"])
@@ -39,8 +43,9 @@ class ActionModule(internals.ConnectionlessAction):
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
     def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
-        """Return the text of the inventory that will be written to `path`, with warnings."""
-        # The empty path selects the settings in Ansible's variables, instead of an inventory file.
+        """Return the text of the inventory that will be written to `path`, and any warnings about the export."""
+        # The last argument is the path of a mesosctl inventory. An empty path means that the settings come from
+        # Ansible's variables.
         playbook = Playbook(self, task_vars, "")
 
         # The task runs on the first host of Ansible's inventory, which may be unrelated and lack `mesosctl_cluster`. In
@@ -61,9 +66,9 @@ class ActionModule(internals.ConnectionlessAction):
     def _write(self, path: Path, text: str) -> bool:
         """Write the file unless the task is in check mode, and return whether its old content differs from `text`.
 
-        Raises MesosctlError if the file exists and does not begin with `HEAD`, the comment that marks an exported
-        inventory. It also does so if the file lists `lost_hosts` (hosts that were removed by force and are blocked)
-        which `text` would drop.
+        Raises MesosctlError in two cases. The first is an existing file that does not begin with `HEAD`, the comment
+        that marks an exported inventory. The second is an existing file that lists a host under `lost_hosts`, while
+        `text` does not. Such a host was removed from the cluster by force, and must stay blocked.
         """
         try:
             old_text = path.read_text() if path.exists() else ""

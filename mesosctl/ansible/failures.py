@@ -20,8 +20,9 @@ def as_task_failure() -> Iterator[None]:
     Every action uses this around the code that evaluates variables or calls mesosctl.
     """
     try:
-        # Replace a template error first, in a step of its own. Before Ansible 2.19, a failed task also shows the
-        # exception that was being handled, and that may quote a secret.
+        # Convert a template error to an InventoryError first, and only then to a task failure. Before Ansible 2.19, a
+        # failed task also shows the exception that was being handled, and the original template error may quote a
+        # secret.
         with hide_template_values():
             yield
     except MesosctlError as error:
@@ -32,8 +33,8 @@ def as_task_failure() -> Iterator[None]:
 def hide_template_values() -> Iterator[None]:
     """Replace Ansible's error about a template with an InventoryError that quotes no values.
 
-    Ansible's own message quotes the value that it cannot evaluate, and the mapping or the lines around it, even if they
-    come from Ansible Vault.
+    Ansible's own message quotes the faulty value, together with the surrounding mapping or lines. The message does this
+    even for values that come from Ansible Vault.
     """
     try:
         yield

@@ -1,13 +1,14 @@
 """Runs the safety checks of `mesosctl bootstrap` for an Ansible playbook, once, before any of its tasks writes.
 
-A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
-hosts within Ansible's `--limit`. `runner.check_only` gathers the hosts' facts (the *survey*) and runs the checks. A
-check that fails gives a *refusal*, which stops the playbook. The `Gate` does all this for the first task that asks, and
-all later tasks get the same result, an `Admission`.
+The first task that needs the checks asks the `Gate`. The gate gathers the hosts' facts (the *survey*), and runs the
+checks on those facts. A failed check is a *refusal*, and stops the playbook. If all checks pass, the gate returns an
+`Admission`, and all later tasks get that same object.
 
-The *record* is what the cluster's servers (the hosts of ZooKeeper, the masters and Marathon) store about it, such as
-its members. The machine that runs Ansible caches a copy. A cluster's *vault* is its own certificates and passwords, and
-has nothing to do with Ansible Vault. Only a secured cluster has one.
+A task cannot know which roles and plays follow it. So the playbook is checked as if it were a complete bootstrap of all
+hosts within Ansible's `--limit`.
+
+The survey also reads the cluster *record*, a document that lists the cluster's id and members. The record is kept by
+the *servers*, which are the hosts of ZooKeeper, the masters and Marathon. The machine that runs Ansible caches a copy.
 """
 
 from __future__ import annotations
@@ -49,14 +50,14 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.transport import Transport
 
 ACTION = "ansible"
-"""The name under which a playbook appears in locks and in the audit log, in place of a command's name."""
+"""The name of a playbook run in locks and in the audit log. A mesosctl command has its own name there."""
 ACCEPT = "mesosctl_accept"
 """The Ansible variable that overrides a refusal, like mesosctl's option `--accept`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Admission:
-    """The result of the safety checks once they have passed, with what the playbook's tasks need from the survey."""
+    """Shows that the safety checks have passed, and holds what the playbook's tasks need from the survey."""
 
     id: str
     cluster: Cluster
@@ -66,12 +67,15 @@ class Admission:
     cached_record: Record | None
     """This machine's copy of the record after the survey."""
     packages: Mapping[str, PackageFacts]
-    """For each host that was checked, the packages that installing the cluster's software will remove.
+    """The packages that the package manager will remove when it installs the cluster's software, by host name.
 
-    A host without a key here has not been checked, and must not be changed.
+    Every host that was checked has a key here. A host without a key must not be changed.
     """
     former: Mapping[str, Host]
-    """The hosts within `--limit` that have left the cluster's Ansible groups but still have its services, by name."""
+    """The former members within `--limit`, by name.
+
+    They have left the cluster's Ansible groups, but the cluster's services are still installed on them.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -84,6 +88,7 @@ class Gate:
     is_selected: Callable[[Cluster, Host], bool]
     """Tells whether a present or former member is in Ansible's inventory, and within `--limit`."""
     memory: RunMemory
+    """A key-value store that all tasks of the playbook run share."""
     warn: Callable[[str], None]
     run_id: str
     accepted: Collection[str] = ()
@@ -93,17 +98,18 @@ class Gate:
     parallel: int = Options().parallel
 
     def get_admission(self, *, instead_of: Admission | None = None) -> Admission:
-        """Return this run's admission, running the safety checks if no task has done so yet.
+        """Return this run's admission. If no task has run the safety checks yet, run them first.
 
-        Pass an admission as `instead_of` if it has turned out to be outdated. The checks are then repeated, unless
-        another task has replaced it already.
+        If an admission has turned out to be outdated, pass it as `instead_of`. The checks are then repeated, unless
+        another task has already replaced that admission.
         """
         outdated = instead_of.id if instead_of else ""
         return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated)
 
     def load_survey(self, admission: Admission) -> SurveyedRun:
-        """Return the facts on which an admission is based. They are stored separately, as they are large and rarely
-        used.
+        """Return the facts on which an admission is based.
+
+        The facts are stored apart from the admission, because they are large and few tasks need them.
         """
         survey: SurveyedRun = self.memory.within(admission.id).get("survey")
         return survey
@@ -119,13 +125,14 @@ class Gate:
             accepted=Accepted(self.accepted),
             connect=self.connect,
         )
-        # Requests to the masters are sent from the hosts, which are reached over Ansible's connections.
+        # `open_apis` creates the clients of the masters' API. These clients run their requests on the hosts, over
+        # Ansible's connections.
         return replace(context, open_apis=lambda asked: masters.ApisOnHosts(context.with_cluster(asked)))
 
     def _admit(self) -> Admission:
         """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
-        # Hosts with different variables have separate gates, even for the same cluster. Only the first gate may create
-        # the cluster's passwords, so all gates share one lock.
+        # Hosts with different Ansible variables have separate gates, even for the same cluster. Only the first gate may
+        # create the cluster's passwords, so all gates take the same lock.
         with RunMemory(self.memory.folder).hold_lock("gate"):
             cluster = self.read()
             try:
@@ -162,7 +169,8 @@ class Gate:
         return Admission(
             id=admission_id,
             cluster=survey.cluster,
-            # The component `identity` makes hosts members of the cluster, and so causes a new revision.
+            # Compute the revision for a run that applies the component `identity`. That component makes hosts members
+            # of the cluster, and is therefore the cause of a new revision.
             next_record=record.compute_next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
@@ -170,10 +178,12 @@ class Gate:
         )
 
     def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:
-        """Return the selected hosts that have left the inventory and still run services of the cluster.
+        """Return the selected hosts that have left the inventory but still have the cluster's services, with their
+        facts.
 
-        The hosts must be asked, because the record is not enough: a host that `mesosctl remove` has cleaned may serve
-        another purpose by now.
+        The record shows which hosts have left, but not what is installed on them now. For example, `mesosctl remove`
+        may have cleaned a host, and the host may serve another purpose by now. So this method gathers the facts of
+        those hosts.
         """
         cluster = context.cluster
         candidates = [host for host in _list_dropped_hosts(cluster, context.facts) if self.is_selected(cluster, host)]
@@ -190,8 +200,11 @@ class Gate:
         """Store on this machine what the hosts are about to get: the secrets, and the cluster's addresses and ids.
 
         The cluster's name and its *edition* (the version of the default settings that it uses) are saved too. All this
-        happens before the hosts are changed, because Ansible does not tell an action when the playbook ends.
+        happens before the hosts are changed. There is no later opportunity, because Ansible does not tell an action
+        when the playbook ends.
         """
+        # Only a secured cluster has a `vault`, which holds its certificates and passwords. It has nothing to do with
+        # Ansible Vault.
         if cluster.vault:
             if not authority.has_secrets(cluster):
                 self.warn(describe_new_secrets(cluster))
@@ -203,19 +216,20 @@ class Gate:
 
 
 def _refuse_what_needs_bootstrap(context: ClusterReader, survey: SurveyedRun, former: Mapping[Host, Facts]) -> None:
-    """Raise RefusedError for what `bootstrap` can do safely, and the tasks of a playbook cannot."""
+    """Raise RefusedError if the run includes a change that `bootstrap` can make safely, but a playbook cannot."""
     refuse(beyond_the_roles.find_refusals(context, survey), context.accepted)
     refuse(_check_former_agents(context, former), context.accepted)
     may_upgrade_hosts = implicit.is_possible(context)
     if may_upgrade_hosts:
-        # A rollback of the upgrade could not undo a simultaneous change to a newer edition of the default settings.
+        # Refuse to upgrade the software and switch to a newer edition of the default settings in the same run. A
+        # rollback of the upgrade could not undo the switch.
         refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
 
 
 def _announce_side_effects(context: ClusterReader) -> None:
-    """Print the warnings that `bootstrap` shows with its plan, as far as they apply to a playbook.
+    """Print those warnings of `bootstrap` that also apply to a playbook.
 
-    They are about new members, hosts that are set up without passwords, and overdue work on certificates.
+    The warnings are about new members, hosts that are set up without passwords, and overdue work on certificates.
     """
     _announce_new_members(context)
     if warning := describe_exposure(context):
@@ -242,23 +256,28 @@ def _report_unreached(context: ClusterReader) -> None:
 def _announce_new_members(context: ClusterReader) -> None:
     """Warn about the hosts that are about to join an existing cluster.
 
-    They may join by mistake: a group such as `zookeeper` in Ansible's inventory may have been meant for something else.
+    The hosts may be joining by mistake. For example, Ansible's inventory may have a group `zookeeper` that belongs to
+    some other system.
     """
     cluster = context.cluster
     if not (cluster.record and cluster.record.revision):
         return
 
-    # The record knows a member by its *entry*, the address under which the inventory lists it. A member whose entry has
-    # changed is not new.
+    # The record identifies a member by `host.entry`, the name or address that the inventory lists. If the operator has
+    # changed a member's entry, `find_new_entries` returns the new entry, so that the member is not mistaken for a new
+    # host.
     known = {*cluster.record.roles, *members.find_new_entries(cluster, context.facts).values()}
     if new := [host.name for host in context.limit.hosts if host.roles and host.entry not in known]:
         context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
 
 
 def _refuse_if_locked(context: ClusterReader) -> None:
-    """Raise an error if a mesosctl command on this machine holds the cluster's lock, or another machine a host's.
+    """Raise an error if another run is changing the cluster.
 
-    A task locks its host only while it works there. Without this check, the playbook would run into the other command's
+    A mesosctl command on this machine holds a local lock on the cluster. A run on another machine holds locks on the
+    hosts. This function checks both kinds.
+
+    A playbook's task locks a host only while the task runs. Without this check, the playbook would hit the other run's
     lock halfway through.
     """
     lock.refuse_if_locked(context.cluster)
@@ -269,6 +288,7 @@ def _refuse_if_locked(context: ClusterReader) -> None:
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
     holders = {name: Holder.parse(text) for name, answer in answers.items() if (text := answer.first("held_by"))}
 
+    # Build a lock only to learn how this machine identifies itself in locks. The lock is not taken.
     this_machine = lock.make_host_lock(context.cluster, run_id="", action=ACTION, seconds=0).control_machine
     foreign_holders = {
         name: holder
@@ -280,7 +300,10 @@ def _refuse_if_locked(context: ClusterReader) -> None:
 
 
 def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Host]:
-    """Yield the hosts that the record has listed at any time and that the inventory lacks, without their roles."""
+    """Yield the hosts that have been members according to the record, but are missing from the inventory.
+
+    The yielded hosts have no roles.
+    """
     changes = cluster.record.changes if cluster.record else ()
     # `change.after` has a host's roles after the change, so it is empty if the host has left.
     dropped = (Member(name=change.name, address=change.address, roles=()) for change in changes if not change.after)
@@ -293,24 +316,25 @@ def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
 
 
 def _serves_cluster(cluster_record: Record, facts: Facts) -> bool:
-    """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and is not marked as another cluster's."""
+    """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and does not belong to another cluster."""
+    # A member of a cluster stores the id of that cluster's record.
     mark = facts.identity.record
     is_of_another_cluster = mark is not None and mark.id not in ("", cluster_record.id)
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 
 def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
-    """Return refusals for agents that would be cut off from the masters, and that the usual checks have missed.
+    """Return a refusal for agents that would be cut off because the masters would revoke their credentials.
 
-    There are two cases: a former member that was down when it was removed from the inventory, and a host outside
-    `--limit` that loses its agent but keeps other roles. In both cases, the masters would revoke the agent's
-    credential.
+    The usual safety checks miss two cases. The first is a former member that was down when it was removed from the
+    inventory. The second is a host outside `--limit` that loses the agent role but keeps other roles.
     """
     cluster = context.cluster
     selected = {host.name for host in context.limit.hosts}
     without_agent = (host for host in cluster.hosts if host.name not in selected and not host.has(Role.AGENT))
 
     facts = {host.name: host_facts for host, host_facts in former.items()}
+    # Agents have credentials only in a secured cluster, which is a cluster with a `vault`.
     if cluster.vault:
         facts |= {host.name: context.facts[host.name] for host in without_agent if host.name in context.facts}
 
@@ -337,7 +361,7 @@ def describe_new_secrets(cluster: Cluster) -> str:
 
 @contextmanager
 def advice_for_ansible() -> Iterator[None]:
-    """Reword the refusals that the body raises, so that they advise `mesosctl_accept` instead of `--accept`."""
+    """Reword any refusal that the `with` block raises, so that it advises `mesosctl_accept` instead of `--accept`."""
     try:
         yield
     except SafetyRefusal as refusal:

@@ -1,7 +1,7 @@
 """Reads SSH host keys over Ansible's connection, for hosts whose keys mesosctl does not know.
 
-The cluster's nodes log in to each other, so their known_hosts files need these keys. That is their only use. mesosctl
-does not trust them for its own connections, because Ansible may be configured to accept any host key.
+The cluster's hosts log in to each other, so their known_hosts files need these keys. The keys are used for nothing
+else. mesosctl does not trust them for its own connections, because Ansible may be configured to accept any host key.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
 """The key types, in the order in which mesosctl's own SSH client asks for them.
 
-With the same order here, `mesosctl hosts trust` later stores the same key.
+This module uses the same order, so that it picks the key that `mesosctl hosts trust` would store later.
 """
 PRINT_SSHD_KEYS = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
 for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
@@ -35,19 +35,25 @@ PRINT_KNOWN_HOSTS = (
 )
 """Shell code that prints the lines that mesosctl has written to the host's known_hosts file.
 
-Each line is printed as `tell` would print a value named `known`. `$n` is a nonce that marks such output.
+Each line is printed as `$n known LINE`, which is the format of `tell known LINE`. `$n` is a random marker that
+distinguishes named values from other output.
 """
 
 
 def read_own_keys(context: ClusterReader) -> dict[str, str]:
-    """Return the preferred host key of each selected host, by name, or "" if it has no public key file."""
+    """Ask each host of `context` for its own public host key, and return the keys by host name.
+
+    The value is "" for a host that has no public key file.
+    """
     with context.open_run() as run:
         answers = probe.ask(run, "host keys", lambda host: PRINT_SSHD_KEYS)
     return {name: _pick_preferred_key(answer) for name, answer in answers.items()}
 
 
 def _pick_preferred_key(answer: PrintedValues) -> str:
-    """Return the printed key whose type comes first in `PREFERRED`, without its comment, or "" if there is none."""
+    """Return the printed key whose type comes first in `PREFERRED_KEY_TYPES`, without its comment, or "" if there is
+    none.
+    """
     keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
     return next((keys[kind] for kind in PREFERRED if kind in keys), "")
 
@@ -55,9 +61,8 @@ def _pick_preferred_key(answer: PrintedValues) -> str:
 def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
     """Return the cluster with host keys filled in for the hosts that have none.
 
-    `read_keys` has the keys that this playbook has read from the hosts, by host name. `execute` runs shell code on the
-    host that is being configured. For a host that is missing from `read_keys`, the keys are taken from the known_hosts
-    file on that host.
+    `read_keys` has the keys that this playbook has read from the hosts, by host name. Keys that are missing there are
+    taken from the known_hosts file of the host that is being configured. `execute` runs shell code on that host.
     """
     known: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):

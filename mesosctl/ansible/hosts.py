@@ -3,9 +3,12 @@
     - mesosctl_hosts:
       run_once: true
 
-The result `hosts` maps each host that the playbook site.yml may change to a list of groups. The plays of site.yml
-select their hosts by these groups. The groups have fixed names, because a play's `hosts` cannot use variables of the
-inventory, such as `mesosctl_groups`, with which users choose their own group names.
+The result `hosts` has a list of groups for each host that the playbook site.yml may change. The plays of site.yml
+select their hosts by these groups.
+
+The groups have fixed names, such as `mesosctl_members`. Users can choose their own group names with the inventory
+variable `mesosctl_groups`, but site.yml cannot use those names: a play's `hosts` keyword cannot read inventory
+variables.
 """
 
 from __future__ import annotations
@@ -33,18 +36,19 @@ class ActionModule(internals.ConnectionlessAction):
         return {**result, "changed": False, "hosts": hosts, "warnings": playbook.warnings}
 
     def _load_playbook_of_member(self, task_vars: Mapping[str, Any]) -> Playbook:
-        """Return a `Playbook` that sees the variables of a member of the cluster.
+        """Return a `Playbook` (mesosctl's view of the running playbook) that uses the variables of a cluster member.
 
-        The task runs on the inventory's first host, which may be unrelated and lack the cluster's variables. So the
-        first host of each of the cluster's groups is tried, and only then the task's own host.
+        The task runs on the inventory's first host. That host may be unrelated to the cluster, and may lack the
+        cluster's variables. So this method first tries the first host of each of the cluster's groups, and tries the
+        task's own host last.
         """
         of_task_host = Playbook(self, task_vars, "")
         first_members = (of_task_host.variables_of(names[0]) for names in of_task_host.groups.values() if names)
 
         for host_variables in (*first_members, task_vars):
             templar = internals.create_templar(self, host_variables)
-            # The settings come from mesosctl's inventory file if `common_inventory` has its path, and otherwise from
-            # the variable `mesosctl_cluster` (`variables.SETTINGS`).
+            # The settings come from mesosctl's inventory file if the variable `common_inventory` contains a path.
+            # Otherwise they come from the variable `mesosctl_cluster` (`variables.SETTINGS`).
             inventory = str(templar.template(host_variables["common_inventory"]) or "")
             if inventory or variables.SETTINGS in host_variables:
                 return Playbook(self, host_variables, inventory)
@@ -54,6 +58,7 @@ class ActionModule(internals.ConnectionlessAction):
 def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:
     """Run the safety checks, and return the groups of each present and former member, by its name in Ansible."""
     playbook.require_members()
+    # This runs the safety checks, and raises an error if one fails. The result has the cluster and its former members.
     admission = playbook.gate.get_admission()
     cluster = admission.cluster
 
@@ -63,5 +68,5 @@ def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:
         groups[playbook.ansible_name(cluster, host)] = [MEMBERS, PRESENT_AND_FORMER, *role_groups]
     for host in admission.former.values():
         groups[playbook.ansible_name(cluster, host)] = [PRESENT_AND_FORMER]
-    # A host that Ansible's inventory does not list has no name there.
+    # `ansible_name` is empty for a host that Ansible's inventory does not list. Leave such hosts out.
     return {name: host_groups for name, host_groups in groups.items() if name}

@@ -1,8 +1,10 @@
 """Wraps every private part of Ansible that mesosctl's action plugins need.
 
-Any release of ansible-core may change these parts, so no other module uses them. That includes the members of an action
-whose names begin with an underscore. Each function raises IncompatibleAnsibleError if its part has changed. Private
-modules are imported inside the functions, so that a missing one is reported in the same way.
+The private parts are Ansible's internal modules, and the attributes of an action whose names begin with an underscore.
+Any release of ansible-core may change them, so no other module of mesosctl uses them.
+
+Each function raises IncompatibleAnsibleError if the part that it wraps has changed. Internal modules are imported
+inside the functions, so that a missing module is reported in the same way.
 """
 
 from __future__ import annotations
@@ -28,8 +30,9 @@ from mesosctl.errors import MesosctlError
 
 @contextmanager
 def _private_call() -> Iterator[None]:
-    """Turn an unexpected exception into IncompatibleAnsibleError. Ordinary failures of hosts and templates
-    propagate.
+    """Turn an unexpected exception into IncompatibleAnsibleError.
+
+    Ordinary errors, such as an unreachable host or a faulty template, pass through unchanged.
     """
     try:
         yield
@@ -97,7 +100,7 @@ def get_ssh_options(names: Iterable[str]) -> dict[str, Any]:
 
 @_private_call()
 def get_run_folder() -> Path:
-    """Return the private folder on the control machine that Ansible removes when the playbook ends."""
+    """Return Ansible's private temporary folder on this machine. Ansible removes the folder when the playbook ends."""
     from ansible import constants
 
     return Path(constants.DEFAULT_LOCAL_TMP)
@@ -145,18 +148,19 @@ def get_connection(action: ActionBase) -> ConnectionBase:
 
 @_private_call()
 def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> ActionBase:
-    """Return a copy of an action that is connected to another host, the one whose variables are given.
+    """Return a copy of the action that connects to another host. `variables` are that host's variables.
 
-    The connection is set up by methods of Ansible's own `TaskExecutor`, because they know every connection plugin, and
-    every place that a setting or a password can come from.
+    The connection is set up by methods of Ansible's own `TaskExecutor`. Those methods support every connection plugin,
+    and every source of a setting or a password.
     """
     from ansible.executor.task_executor import TaskExecutor
 
     templar = create_templar(action, variables)
     engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
 
-    # Start from the play's connection settings (its "context"). In the action's copy of them, the command line's values
-    # have already been replaced by the address and passwords of the action's own host.
+    # Start from the play's original connection settings, which the worker process keeps as `_play_context`. The action
+    # has a copy, but that copy already contains the address and passwords of the action's own host, instead of the
+    # command line's values.
     base_context = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
     play_context = base_context.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
     play_context.post_validate(templar=engine)
@@ -165,7 +169,7 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
     class PartialExecutor(TaskExecutor):  # type: ignore[misc]
         """A `TaskExecutor` with only the attributes that `_get_connection` and `_set_connection_options` read.
 
-        It skips the real constructor, whose arguments differ between releases.
+        The class skips the real constructor, whose arguments differ between releases.
         """
 
         _task = action._task  # overrides what is a read-only property since ansible-core 2.21
@@ -202,7 +206,7 @@ def run_module(action: ActionBase, name: str, arguments: dict[str, Any], variabl
 
 @_private_call()
 def create_remote_folder(action: ActionBase) -> str:
-    """Create a temporary folder on the action's host, into which the user who logs in can upload files."""
+    """Create a temporary folder on the action's host. The login user can upload files into the folder."""
     return str(action._make_tmp_path())
 
 

@@ -1,8 +1,10 @@
 """Converts a mesosctl inventory into a dynamic inventory for Ansible, and into command lines for OpenSSH.
 
-Each role becomes a group. Each host gets Ansible's connection variables for user, port, key, bastions and sudo, with
-options that accept only the host keys that mesosctl trusts. Secrets are not included: Ansible gets lookups, and reads
-them when it needs them. `mesosctl ssh` uses the same options.
+Each role in the cluster becomes an Ansible group. Each host gets Ansible's connection variables for user, port, key,
+bastions and sudo. The host also gets SSH options that accept only the host keys that mesosctl trusts. `mesosctl ssh`
+uses the same options.
+
+The output contains no secrets. In their place are lookup expressions, so Ansible reads a secret only when it is needed.
 
 The format is described under "Developing dynamic inventory" in Ansible's documentation.
 """
@@ -26,7 +28,7 @@ from mesosctl.transport.host_keys import TrustedKeys
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in LISTED_ROLES}
 """The Ansible group for each role that a host can have in the cluster, such as master or agent.
 
-Each group is named after the Ansible role that sets its hosts up.
+Each group is named after the Ansible role that installs the software on the group's hosts.
 """
 
 
@@ -38,7 +40,9 @@ class AnsibleInventory:
         self._state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
         self.known_hosts = cluster.state_dir / "ansible_known_hosts"
-        """The file with the trusted host keys that the SSH options refer to. `write_known_hosts` creates it."""
+        """The path of the file with the trusted host keys. The SSH options refer to it, and `write_known_hosts` creates
+        it.
+        """
 
     def document(self) -> dict[str, Any]:
         """Return the JSON document that an inventory script prints for `--list`. Raises MesosctlError."""
@@ -69,7 +73,7 @@ class AnsibleInventory:
             "ansible_ssh_common_args": shlex.join(self._build_ssh_options(host, endpoint)),
         }
 
-        # The operator's key is the SSH key that mesosctl has generated for this cluster.
+        # `operator_key` is the SSH key that mesosctl has generated for this cluster.
         operator_key = self._state.operator_key
         if key := ssh.key or (operator_key if operator_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
@@ -102,6 +106,7 @@ class AnsibleInventory:
         trusted = TrustedKeys(self._state.known_hosts)
         # A dict serves as a set that keeps the order.
         lines: dict[str, None] = {}
+
         for host in self._cluster.hosts:
             endpoint: SshEndpoint | None = self._endpoints.resolve(host)
             # Go from the host back through each of its bastions.
@@ -123,7 +128,8 @@ class AnsibleInventory:
         if endpoint.jump:
             options += ["-o", f"ProxyCommand={self._build_proxy_command(host, endpoint.jump)}"]
         elif host.ssh.jump:
-            # The inventory turns off any bastion that ssh_config sets for this host.
+            # The inventory has a `jump` setting, but it results in no bastion. That means "connect directly", so turn
+            # off any bastion that ssh_config sets for this host.
             options += ["-o", "ProxyJump=none"]
         return options
 
@@ -137,7 +143,8 @@ class AnsibleInventory:
         """Return a ProxyCommand that connects through a bastion, and through any bastions before it.
 
         ProxyJump cannot be used, because it would not pass on the options for the login key and the trusted host keys.
-        Each `%` is doubled once for every ssh that expands the command.
+
+        ssh expands `%` in a ProxyCommand. So each `%` is doubled once for every level of nesting.
         """
         inner_command = (bastion.proxy_command or "none").replace("%", "%%")
         if bastion.jump:
@@ -161,10 +168,10 @@ class AnsibleInventory:
 
 
 def _find_default_keys() -> list[Path]:
-    """Return those of OpenSSH's default key files that exist.
+    """Return OpenSSH's default key files, such as ~/.ssh/id_rsa, as far as they exist.
 
-    ssh no longer tries the default keys once a key is given explicitly, as the cluster's key is. They must then be
-    listed too, because a bastion or a new host does not accept the cluster's key.
+    mesosctl passes the cluster's own key to ssh explicitly, and ssh then no longer tries the default keys. But a
+    bastion or a new host does not accept the cluster's key. So the default keys must be passed explicitly too.
     """
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
