@@ -159,9 +159,9 @@ def _apply_to_non_member(
         # `get_admission` runs the playbook's safety checks, unless an earlier task has run them. It raises an error if
         # a check fails, and otherwise returns the cluster and its former members.
         admission = gate.get_admission()
-        for former in admission.former.values():
-            if playbook.ansible_name(admission.cluster, former) == name:
-                return replace(components, name=former.name).clean_up(request, former)
+        for former_member in admission.former.values():
+            if playbook.ansible_name(admission.cluster, former_member) == name:
+                return replace(components, name=former_member.name).clean_up(request, former_member)
         return Done()
 
     if not FOR_ANY_HOST.issuperset(request.components):

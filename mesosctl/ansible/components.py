@@ -155,16 +155,16 @@ class HostComponents:
         if "ssh_keys" in request.components:
             cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)
 
-        declared: list[Resource] = []
+        resources: list[Resource] = []
         if gets_record and admission.next_record:
             cluster = replace(cluster, record=admission.next_record)
-            declared += revision.resources(cluster, admission.next_record, host, facts, configures=True)
-        declared += _collect_resources(request.components, cluster, self.name, facts)
+            resources += revision.resources(cluster, admission.next_record, host, facts, configures=True)
+        resources += _collect_resources(request.components, cluster, self.name, facts)
 
         if request.part.start and "mesos_agent_service" in request.components:
             request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
 
-        applied = self._run(request, cluster, facts, package_removals.allow_predicted_removals(declared, facts))
+        applied = self._run(request, cluster, facts, package_removals.allow_predicted_removals(resources, facts))
         self._remember_updated_master(request, admission, host, facts)
         return applied
 
@@ -173,18 +173,18 @@ class HostComponents:
         host = self.gate.get_admission().cluster.host(self.name)
         return self.apply(replace(request, components=list_removal_modules(host)))
 
-    def clean_up(self, request: Request, former: Host) -> Done:
+    def clean_up(self, request: Request, former_member: Host) -> Done:
         """Apply the components that remove the cluster's services from a host that has left the cluster.
 
         If the request lists no components, all of the cluster's services are removed.
         """
         cluster = self.gate.get_admission().cluster
-        cluster = replace(cluster, hosts=(*cluster.hosts, former))
-        facts = gather(cluster, former, self.execute)
+        cluster = replace(cluster, hosts=(*cluster.hosts, former_member))
+        facts = gather(cluster, former_member, self.execute)
 
-        names = request.components or list_removal_modules(former)
-        declared = _collect_resources(names, cluster, former.name, facts)
-        return self._run(request, cluster, facts, declared)
+        names = request.components or list_removal_modules(former_member)
+        resources = _collect_resources(names, cluster, former_member.name, facts)
+        return self._run(request, cluster, facts, resources)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> Done:
         """Run the safety checks for a host that is not a member, and then apply the requested components to it.
@@ -240,7 +240,7 @@ class HostComponents:
             raise MesosctlError("it did not answer the survey, so it was not checked", fix="run the playbook again")
         return admission, replace(facts, packages=admission.packages[self.name])
 
-    def _prepare_cluster(self, admission: Admission, names: Sequence[str], host: Host) -> Cluster:
+    def _prepare_cluster(self, admission: Admission, component_names: Sequence[str], host: Host) -> Cluster:
         """Return the cluster, completed with the keys and the software that the named components need.
 
         The result is computed once and shared between hosts.
@@ -250,17 +250,17 @@ class HostComponents:
         That task and all later tasks get the next phase.
         """
         memory = self.gate.memory.within(admission.id)
-        if "zookeeper" in names and host.has(Role.ZOOKEEPER):
+        if "zookeeper" in component_names and host.has(Role.ZOOKEEPER):
             memory.put("ZooKeeper is configured", True)
         with_next_phase = bool(memory.get("ZooKeeper is configured"))
 
         def complete() -> Cluster:
             survey = self.gate.load_survey(admission)
             with _lock_state_folder(admission.cluster, self.gate.writes):
-                cluster = prepare_cluster_for_run(survey, names, store=self.gate.writes)
+                cluster = prepare_cluster_for_run(survey, component_names, store=self.gate.writes)
             return _with_tls_phase(cluster, survey.all_facts, with_next_phase=with_next_phase)
 
-        return memory.once(f"cluster for {list(names)} {with_next_phase}", complete)
+        return memory.once(f"cluster for {list(component_names)} {with_next_phase}", complete)
 
     def _may_get_record(self, admission: Admission, host: Host) -> bool:
         """Return whether the host may be given the record.
@@ -302,16 +302,16 @@ class HostComponents:
             return True
 
         # `_remember_updated_master` sets this key for each master that has received the agents' credentials.
-        not_updated = [
+        skipped_masters = [
             master for master in cluster.with_role(Role.MASTER) if not memory.get(f"logins of {master.name}")
         ]
-        refusing = masters.find_masters_without_login(self.gate.make_context(cluster, not_updated), host)
-        if refusing:
+        refusing_masters = masters.find_masters_without_login(self.gate.make_context(cluster, skipped_masters), host)
+        if refusing_masters:
             self.gate.warn(
                 f"The agent of {host.name} was installed but not started, because these masters have no login for it "
-                f"yet: {host_list(refusing, 60)}. To start it, run the whole playbook without --limit"
+                f"yet: {host_list(refusing_masters, 60)}. To start it, run the whole playbook without --limit"
             )
-        return not refusing
+        return not refusing_masters
 
     def _remember_updated_master(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
         """If the task has updated a master, remember that. Later tasks need to know which credentials the masters

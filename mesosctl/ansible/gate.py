@@ -103,8 +103,8 @@ class Gate:
         If an admission has turned out to be outdated, pass it as `instead_of`. The checks are then repeated, unless
         another task has already replaced that admission.
         """
-        outdated = instead_of.id if instead_of else ""
-        return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated)
+        outdated_id = instead_of.id if instead_of else ""
+        return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated_id)
 
     def load_survey(self, admission: Admission) -> SurveyedRun:
         """Return the facts on which an admission is based.
@@ -318,8 +318,8 @@ def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
 def _serves_cluster(cluster_record: Record, facts: Facts) -> bool:
     """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and does not belong to another cluster."""
     # A member of a cluster stores the id of that cluster's record.
-    mark = facts.identity.record
-    is_of_another_cluster = mark is not None and mark.id not in ("", cluster_record.id)
+    stored_mark = facts.identity.record
+    is_of_another_cluster = stored_mark is not None and stored_mark.id not in ("", cluster_record.id)
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 

@@ -64,14 +64,14 @@ def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execut
     `read_keys` has the keys that this playbook has read from the hosts, by host name. Keys that are missing there are
     taken from the known_hosts file of the host that is being configured. `execute` runs shell code on that host.
     """
-    known: list[tuple[str, str]] = []
+    known_hosts_lines: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):
-        known = _ask(PRINT_KNOWN_HOSTS, execute).pairs("known")
+        known_hosts_lines = _ask(PRINT_KNOWN_HOSTS, execute).pairs("known")
 
     def keys_of(host: Host) -> tuple[str, ...]:
         if key := read_keys.get(host.name):
             return (key,)
-        return tuple(key for names, key in known if {host.name, host.address} & _without_ports(names))
+        return tuple(key for names, key in known_hosts_lines if {host.name, host.address} & _without_ports(names))
 
     hosts = tuple(host if host.host_keys else replace(host, host_keys=keys_of(host)) for host in cluster.hosts)
     return replace(cluster, hosts=hosts)

@@ -42,17 +42,19 @@ class ActionModule(internals.ConnectionlessAction):
         cluster's variables. So this method first tries the first host of each of the cluster's groups, and tries the
         task's own host last.
         """
-        of_task_host = Playbook(self, task_vars, "")
-        first_members = (of_task_host.variables_of(names[0]) for names in of_task_host.groups.values() if names)
+        task_host_playbook = Playbook(self, task_vars, "")
+        member_variables = (
+            task_host_playbook.variables_of(names[0]) for names in task_host_playbook.groups.values() if names
+        )
 
-        for host_variables in (*first_members, task_vars):
+        for host_variables in (*member_variables, task_vars):
             templar = internals.create_templar(self, host_variables)
             # The settings come from mesosctl's inventory file if the variable `common_inventory` contains a path.
             # Otherwise they come from the variable `mesosctl_cluster` (`variables.SETTINGS`).
             inventory = str(templar.template(host_variables["common_inventory"]) or "")
             if inventory or variables.SETTINGS in host_variables:
                 return Playbook(self, host_variables, inventory)
-        return of_task_host
+        return task_host_playbook
 
 
 def _assign_groups(playbook: Playbook) -> dict[str, list[str]]:
