@@ -1,8 +1,8 @@
 """Checks or applies a list of resources on one host.
 
 A resource is one piece of desired state, such as a file or a service. `HostProgram` compiles the resources into a sh
-program, runs it on the host, and reads the results from its output. The caller provides the function that runs it, over
-mesosctl's own SSH connection or over Ansible's.
+program, runs the program on the host, and reads the results from its output. The caller provides the function that
+executes the program, so that either mesosctl's own SSH connection or Ansible's can be used.
 """
 
 from __future__ import annotations
@@ -42,13 +42,19 @@ class HostProgram:
     ) -> None:
         """Compile the program. Nothing is sent yet.
 
-        `mode` says whether the program changes the host or only checks it. `step_timeout` limits each package or
-        service step, in seconds. The program takes or renews `lock`, and with `unlock` releases it at the end. `dirty`
-        has the services that earlier stages of a dry run would restart.
+        `mode` says whether the program changes the host or only checks it. `step_timeout` is the number of seconds that
+        one package installation or service start may take. `mask` hides secrets in the output.
 
-        `mask` hides secrets in the output. `started` and `finished` report the progress of resources, and `awaited` is
-        called if the program has to wait for the lock.
+        `lock` keeps other operators away from the host. The program takes or renews that lock, and releases it at the
+        end if `unlock` is true.
+
+        A dry run may consist of several programs, and leaves no trace on the host. `dirty` therefore tells this program
+        the names of the services that the earlier programs would have restarted.
+
+        The last three arguments are progress callbacks. `started` and `finished` are called when the work on a resource
+        begins and ends. `awaited` is called if the program has to wait for the lock.
         """
+        # The program begins each line of results with this random word, so the reader can ignore any other output.
         nonce = secrets.token_hex(8)
         self._host = host
         self._program = compile_program(
@@ -73,6 +79,7 @@ class HostProgram:
         """
         reader = self.reader
         execute(self._program, reader.read_line)
+        # If the program could not take the host's lock, the reader has the error message.
         if reader.locked:
             raise make_lock_error(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:

@@ -1,7 +1,9 @@
-"""Parses the option `--limit`, which restricts a run to some hosts, roles or stages.
+"""Parses the option `--limit`, which restricts a command to some hosts, roles or stages.
 
-Its value is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and
-stage names (`prepare`). Names of the same kind add up. Names of different kinds narrow each other down: `m*,agent`
+The value is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and
+stage names. A stage is one phase of an installation, such as `prepare`.
+
+Names of the same kind are alternatives: `m1,m2` selects both hosts. Names of different kinds must all match: `m*,agent`
 selects the hosts that match `m*` and are agents.
 """
 

@@ -1,7 +1,8 @@
-"""Serialises the progress events of a run, which works on each host in a separate thread.
+"""Passes progress events from many threads to a listener, one event at a time.
 
-A `ReportListener`, such as the live display on the terminal, receives those events. `SerialListener` wraps it with a
-lock, so that it need not be thread-safe itself.
+mesosctl works on each host in a separate thread. A `ReportListener`, such as the live display on the terminal, receives
+the progress events of all those threads. `SerialListener` holds a lock around each call, so the wrapped listener need
+not be thread-safe.
 """
 
 from __future__ import annotations
@@ -18,7 +19,9 @@ class SerialListener:
     def __init__(self, listener: ReportListener) -> None:
         self._listener = listener
         self.turn = threading.Lock()
-        """The lock. Any other code that writes to the screen from a host's thread must hold it too."""
+        """The lock around each call. Other code that writes to the screen from a host's thread must hold this lock
+        too.
+        """
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         with self.turn:

@@ -1,12 +1,12 @@
 """The locks that allow only one operation at a time on a cluster.
 
-There are two kinds. The control machine, where mesosctl runs, has a file lock that ends with the process that holds it.
-Every host has a lock with an owner and an expiry time. The shell programs that mesosctl runs on the host take and renew
-that lock (resources/lock.sh).
+There are two kinds. The control machine, where mesosctl runs, has a file lock. The kernel releases the file lock when
+the mesosctl process exits. In addition, every host has a lock with an owner and an expiry time. mesosctl works on a
+host by sending shell programs to it, and these programs take and renew the host's lock (resources/lock.sh).
 
-If a killed run of mesosctl has left a host's lock behind, a later run that holds the same file lock takes the host's
-lock over at once. The file lock proves that the earlier run is dead. Any other lock on a host is respected until it
-expires, or until `mesosctl unlock` releases it.
+A run (one execution of mesosctl) that is killed leaves its locks on the hosts. The next run from the same control
+machine takes those locks over at once: having got the file lock, it knows that the earlier run is dead. A lock from
+another control machine is respected until it expires, or until `mesosctl unlock` releases it.
 """
 
 from __future__ import annotations
@@ -51,9 +51,9 @@ _CAUSES_BEFORE_START = (
 
 
 class LocalLock:
-    """The control machine's lock of a cluster, held from construction until `release`.
+    """The file lock that the control machine has for one cluster, held from construction until `release`.
 
-    Raises RefusedError if another process of this machine holds it.
+    The constructor raises RefusedError if another process of this machine holds the lock.
     """
 
     def __init__(self, cluster: DeclaredCluster, run_id: str, action: str) -> None:
@@ -78,7 +78,7 @@ def refuse_if_locked(cluster: DeclaredCluster) -> None:
 
 
 def _flock(file: TextIO, kind: int, cluster: DeclaredCluster) -> None:
-    """Take the file lock without waiting. If another process has it, close the file and raise RefusedError."""
+    """Take the file lock without waiting. If another process holds the lock, close the file and raise RefusedError."""
     try:
         fcntl.flock(file, kind | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -92,10 +92,11 @@ def _flock(file: TextIO, kind: int, cluster: DeclaredCluster) -> None:
 
 
 class ClusterLock:
-    """The locks of one operation: the control machine's file lock, and the locks that it takes on hosts.
+    """The locks of one operation: the control machine's file lock, and the locks on the hosts.
 
-    The file lock is held from construction until `release`. A host's lock lasts for `seconds`, unless a program renews
-    it. `warn` prints messages that the operator should see at once.
+    The file lock is held from construction until `release`. A host's lock expires after `seconds`, unless a shell
+    program on the host renews it. `action` is the operation's name, such as "bootstrap". `warn` prints messages that
+    the operator should see at once.
     """
 
     def __init__(
@@ -108,20 +109,26 @@ class ClusterLock:
     ) -> None:
         self._local = LocalLock(cluster, run_id, action)
         self.on_host = make_host_lock(cluster, run_id, action, seconds)
+        """The owner and duration of our lock, as a shell program needs them to take the lock on a host."""
         self.warn = warn
         self.hosts: dict[str, Host] = {}
-        """The hosts that may still have our lock, and so must be unlocked at the end, by name."""
+        """The hosts that may still have our lock, by name. These hosts must be unlocked at the end."""
         self.held: set[str] = set()
-        """The names of the hosts that are known to have our lock. An operation that reboots a host removes its name."""
+        """The names of the hosts that certainly have our lock. An operation that reboots a host removes the host's
+        name.
+        """
         self._lost_on = ""
         """The name of the host on which our lock was found to be lost, or ""."""
 
     @contextmanager
     def track_program(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
-        """Provide the lock for one program on `host`, which the body of the `with` runs.
+        """Yield the lock description for one shell program on `host`, and record afterwards whether the host is locked.
 
-        Afterwards, `hosts` and `held` say whether the host still has our lock. `unlock` says that the program releases
-        the lock when it ends. Once the lock on any host has been lost, this raises TransportError for every host.
+        The body of the `with` runs the program. `unlock` says that the program releases the lock when it ends. The
+        outcome is recorded in `hosts` and `held`.
+
+        Our lock is "lost" if a program finds that it has been removed or taken over. Once that has happened on any
+        host, this method raises TransportError for every host, so the operation changes nothing more.
         """
         if self._lost_on:
             raise make_lock_error(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
@@ -152,7 +159,10 @@ class ClusterLock:
             self.held.add(host.name)
 
     def warn_of_waiting(self, host: Host, holder: str) -> None:
-        """Tell the operator that a host is waiting for a program that an interrupted run has left running there."""
+        """Tell the operator that we are waiting for a program that an interrupted run has left running on `host`.
+
+        `holder` is the line in which the host describes that run.
+        """
         leftover = Holder.parse(holder)
         self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
 
@@ -162,7 +172,8 @@ class ClusterLock:
 
 def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
     """Return the description of the lock that a run of this process takes on each host."""
-    # Runs with another state folder do not share the file lock, so they count as another control machine.
+    # The file lock lies in the cluster's state folder. A run with another state folder does not share the file lock,
+    # and so must count as another control machine. Otherwise it would take over the host locks of a live run.
     lock_path_hash = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
     machine = f"{_compute_machine_id()}-{os.getuid()}-{lock_path_hash}"
     return Lock(run=run_id, control_machine=machine, seconds=seconds, owner=owner(), action=action, client=os.getpid())
@@ -171,13 +182,17 @@ def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: 
 def build_unlock_script(run_id: str) -> str:
     """Return shell code that releases a run's lock on a host.
 
-    If a program of that run is still active there, the code prints a `held_by` line.
+    If a program of that run is still working on the host, the code leaves the release to that program. It then prints a
+    `held_by` line that describes the run.
     """
     return f"unlock {shlex.quote(run_id)}\n"
 
 
 def is_running_here(holder: Holder) -> bool:
-    """Return whether the lock's holder is another live process on this machine, under any user and state folder."""
+    """Return whether the holder of a host's lock is another mesosctl process that is still running on this machine.
+
+    That process may belong to another user, or use another state folder.
+    """
     if not holder.client or not holder.control_machine.startswith(f"{_compute_machine_id()}-"):
         return False
 
@@ -197,8 +212,9 @@ def owner() -> str:
 
 
 def _compute_machine_id() -> str:
-    """Return an id of this machine. It includes the host name, because containers of one image may share a machine
-    id.
+    """Return an id of this machine.
+
+    The host name is included, because containers of one image may all have the same /etc/machine-id.
     """
     try:
         machine = Path("/etc/machine-id").read_text().strip()

@@ -1,7 +1,8 @@
 """Describes who holds the lock on a host, and builds the messages for a run that finds hosts locked.
 
-A run locks each host that it changes, so that two operators cannot change it at once (see `lock.py`). If the lock is
-taken, `say_holder` in resources/lock.sh prints a line about its holder, which `Holder.parse` reads.
+A run is one execution of mesosctl. It locks each host that it changes, so that two operators cannot change a host at
+once (see `lock.py`). If a host is already locked, the shell function `say_holder` in resources/lock.sh prints a line
+about the holder. `Holder.parse` reads that line.
 """
 
 from __future__ import annotations
@@ -22,21 +23,28 @@ WAIT_ADVICE = "wait until that program has finished: ending it could leave the h
 
 @frozen(kw_only=True)
 class Holder:
-    """The run that holds a host's lock. Earlier releases do not record `client`, `since`, `action` and `step`."""
+    """The run that holds a host's lock.
+
+    If an older version of mesosctl took the lock, `client`, `since`, `action` and `step` are empty.
+    """
 
     run: str
+    """The id of the run."""
     owner: str
+    """The operator, as `user@machine`."""
     control_machine: str = ""
+    """The id of the machine on which mesosctl was started."""
     client: int | None = None
-    """The PID of mesosctl on the holder's control machine."""
+    """The PID of mesosctl on that machine."""
     since: float | None = None
-    """When the lock was taken. This and `expires` are converted to this machine's clock."""
+    """When the lock was taken. Both `since` and `expires` are converted to this machine's clock."""
     expires: float = 0.0
     action: str = ""
+    """What the run does, such as "bootstrap"."""
     program: int | None = None
     """The PID of the run's shell program on the host, if one is still running."""
     step: str = ""
-    """The resource that this program is working on."""
+    """What that shell program is working on, such as a package or a service."""
 
     @classmethod
     def parse(cls, text: str) -> Holder:
@@ -72,9 +80,10 @@ class LockedError(TransportError):
 
 
 def group_by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
-    """Group the locked hosts by the run that holds their lock. `holders` has the holder of each host, by host name.
+    """Group the locked hosts by the run that holds their lock.
 
-    For each run, return the `Holder` of the lock that it took first, and the names of its hosts.
+    `holders` maps each host name to the holder of that host's lock. The result has a pair for each run: the `Holder` of
+    the run's oldest lock, and the names of the run's hosts.
     """
     hosts: dict[str, list[str]] = {}
     for name, holder in holders.items():
@@ -95,23 +104,25 @@ def describe_locks(holders: Mapping[str, Holder]) -> str:
     ]
     working = [f"{name} is still working on {holder.work}" for name, holder in holders.items() if holder.program]
     if len(working) > 4:
-        # A summary replaces at least two lines, since it takes one itself.
+        # Summarize only from five hosts on, because "and 1 more" would take as much room as the fourth host's line.
         working = [*working[:3], f"and {len(working) - 3} more hosts are still working"]
     return "\n  ".join([*lines, *working])
 
 
 def make_locked_refusal(holders: Mapping[str, Holder], control_machine: str) -> RefusedError:
-    """Return the error for a run from `control_machine` that finds hosts locked.
+    """Return the error for a run that finds hosts locked. `control_machine` is the id of that run's machine.
 
-    If all locks come from that same machine, an interrupted run has left programs running, and the advice is to wait.
+    Normally a run takes over the locks that its own machine has left. It fails to do so only while a program of an
+    interrupted run is still working on the host. So if all locks come from `control_machine`, the advice is to wait.
     """
     is_leftover = all(holder.control_machine == control_machine for holder in holders.values())
     return RefusedError(describe_locks(holders), fix=WAIT_ADVICE if is_leftover else UNLOCK_ADVICE)
 
 
 def _format_moment(moment: float) -> str:
-    """Return a past time for a message: the time of day and how long ago it was, or after two hours the date and
-    time.
+    """Format a past time for a message.
+
+    The result is like "14:05:09, 3 minutes ago", or like "2024-05-17 14:05" for a time at least two hours ago.
     """
     seconds = max(0, round(time.time() - moment))
     age = plural(seconds, "second") if seconds < 120 else plural(seconds // 60, "minute")

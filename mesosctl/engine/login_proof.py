@@ -1,9 +1,14 @@
 """Checks that a host still accepts SSH logins after its packages have changed.
 
 An upgraded library can break sshd while mesosctl's existing connection keeps working. So after a package change, a
-second login is tried while the first is still open. If the second login fails, no packages are changed on any further
-host. To limit the damage, hosts whose libraries may be upgraded wait until one similar host (a canary) has passed this
-check.
+second login is tried while the first is still open. If the second login fails, the host has "lost its login", and no
+packages are changed on any further host.
+
+Hosts are changed in parallel, so a bad upgrade could still break many at once. To prevent that, one host goes first,
+and similar hosts wait until it has passed this check.
+
+In this module, `run` holds the connections, the facts gathered from each host, and the report of results. A "resource"
+is one piece of desired state, such as a list of installed packages.
 """
 
 from __future__ import annotations
@@ -25,9 +30,10 @@ TIMEOUT = 60.0
 
 
 def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
-    """Split the hosts into those that go first and, if there are any, those that wait for them.
+    """Split the hosts into a first group and, if any hosts have to wait for that group, a second group.
 
-    A host waits if its packages may upgrade libraries, and an earlier host has the same system and the same upgrades.
+    A host has to wait if installing its packages may upgrade libraries, and a similar host precedes it in `hosts`.
+    Hosts are similar if they have the same OS version and expect the same upgrades. `resources` is keyed by host name.
     """
     first: list[Host] = []
     waiting: list[Host] = []
@@ -36,7 +42,8 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
     for host in hosts:
         facts = run.facts.get(host.name)
         has_packages = bool(_select_package_resources(resources[host.name]))
-        # `facts.packages` predicts the effects of the installation, and is not always gathered.
+        # `facts.packages` predicts which packages the installation would upgrade. It is an optional (`Extra`) fact, and
+        # without it no risk is known.
         if not has_packages or not facts or not Extra.PACKAGES.is_in(facts):
             first.append(host)
             continue
@@ -58,8 +65,8 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
 def guard_ssh_login(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> Iterator[None]:
     """Wrap the code that applies `resources` to a host, and test a new SSH login afterwards if packages have changed.
 
-    Raises TransportError if that login fails. It also raises beforehand, without changing anything, if packages are
-    about to change and another host has already lost its login.
+    Raises TransportError if the new login fails. If another host has already lost its login and packages would change
+    here, TransportError is raised before the wrapped code runs.
     """
     packages = _select_package_resources(resources)
     if not packages:
@@ -73,7 +80,8 @@ def guard_ssh_login(run: Run, host: Host, stage: str, resources: Sequence[Resour
     try:
         yield
     except TransportError as error:
-        # Test the login anyway, because a failed installation may have upgraded some packages.
+        # A failed installation may have upgraded some packages, so the login is tested after a failure too. If no
+        # resource is reported as failed, the error is about the connection or the lock, and is simply passed on.
         touched_packages = any(
             result.resource in package_ids and result.status in (Status.CHANGED, Status.FAILED) for result in results
         )

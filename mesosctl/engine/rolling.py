@@ -3,12 +3,13 @@
 `stage.py` first makes a dry run on all hosts, and then acts on the decisions of the pure functions here. Each host that
 runs the service is a "member".
 
-Some services need a quorum (ZooKeeper, the masters). If fewer than a majority of their members are serving, there is
-nothing to lose, and all start together. Otherwise the members that are not serving start first. The others then restart
-one at a time, with the leader last, and each only while enough others are serving.
+ZooKeeper and the Mesos masters need a quorum. If fewer than a majority of the members are serving, the service is
+already down, so all members start together. Otherwise the members that are not serving start first. The serving members
+then restart one at a time, with the leader last. A member restarts only while enough other members are serving.
 
-Any other service restarts on one host first (the canary), and then on a tenth of the other hosts at a time. The first
-host whose service does not come up ends the sequence, so that a bad configuration takes down as few hosts as possible.
+Any other service restarts on one host first (the canary), and then on a tenth of the other hosts at a time. If the
+service does not come up on some host, the remaining hosts are not restarted. A bad configuration thus takes down as few
+hosts as possible.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class RollingMember:
     """The state of one host's service, as the dry run found it."""
 
     mode: str
-    """The member's part in the service, such as `leader` or `follower`, or "" if it is not serving."""
+    """`leader`, `follower` or a similar word if the member is serving, and "" if it is not."""
     restarts: bool
     """Whether the service must restart."""
     obstacle: str = ""
@@ -42,8 +43,8 @@ class RollingMember:
 def select_restart_resources(resources: Sequence[Resource]) -> list[Resource]:
     """Return the resources that the dry run needs: the services, and whatever causes or prevents their restart.
 
-    A resource (a piece of desired state, such as a file) causes a restart if its `notify` lists a service. An
-    `Obstacle` is a check that forbids the restart if it fails.
+    A resource is a piece of desired state, such as a file. Its `notify` lists the services that must restart when the
+    resource changes. An `Obstacle` is a check, and the service must not restart while the check fails.
     """
     return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
@@ -60,15 +61,17 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
         if isinstance(dry_run.resources[index], Obstacle) and result.status is Status.PENDING
     )
 
+    # `dry_run.members` has what each service has reported about itself, such as `leader`.
     mode = next((mode for mode in dry_run.members.values() if mode), "")
     ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
 def plan_restart_order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
-    """Return the hosts that go first and together, and those that then restart one at a time, with the leader last.
+    """Return two lists of hosts: those that are changed first, all together, and those that then restart one by one.
 
-    `needed` is how many members must be serving, or 0 if the service needs no quorum.
+    The leader is last in the second list. `quorum` is how many members must be serving, or 0 if the service needs no
+    quorum.
     """
     serving = [name for name, item in members.items() if item.mode]
     if len(serving) < needed:
@@ -95,10 +98,10 @@ def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
 
 
 def plan_turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
-    """Return all hosts in the groups that are changed together, in order.
+    """Return all hosts, divided into groups that are changed one after the other.
 
-    The canary's group comes first, and then the batches. Each host whose restart stops tasks comes last, in a group of
-    its own.
+    The canary's group comes first, and then the batches. The hosts whose restart stops Mesos tasks come last, each in a
+    group of its own.
     """
     first, others = split_at_canary({name: item for name, item in members.items() if not item.ends_tasks})
     alone = [[name] for name, item in members.items() if item.ends_tasks]
@@ -106,7 +109,7 @@ def plan_turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
 
 
 def make_unsafe_restart_failure(obstacle: str) -> HostFailure:
-    """Return the failure of a host that is not restarted despite a new configuration, because it would do harm."""
+    """Return the failure to report for a host that is not restarted, because the restart would do harm."""
     return HostFailure(
         cause="restart-unsafe",
         message=f"not restarted: {obstacle}",
@@ -136,7 +139,8 @@ def make_tasks_spared_failure(culprit: str) -> HostFailure:
 def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], voters: int) -> HostFailure | None:
     """Return a failure if restarting this member now would cost the quorum, and otherwise None.
 
-    With fewer than three `voters` any restart costs the quorum, so it is allowed.
+    `total` is the number of members that the service has. With fewer than three, every restart costs the quorum, so
+    waiting would not help and the restart is allowed.
     """
     serving = sum(bool(item.mode) for name, item in members.items() if name != host)
     if voters < 3 or serving >= majority(voters):

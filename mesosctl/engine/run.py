@@ -1,20 +1,23 @@
-"""A run: a set of hosts, a connection to each, and the report of what was done there.
+"""A run: a set of hosts, a connection to each, and the report of what was done on them.
 
-Nothing is installed on a host for this. Each piece of work is one POSIX sh *program*, which is generated on the control
-machine, sent over SSH, and run as root. It prints a line for each result. `Run` only reads from the hosts.
-`ApplyingRun` can also apply resources, and its method `apply` is where a file on a host changes.
+`Run` only reads from the hosts, mainly their *facts* (OS, addresses, installed software). `ApplyingRun` can also
+apply *resources*, which are pieces of desired state such as a file or a service. Resources are applied in *stages*: all
+hosts finish one stage before the next begins.
+
+No helper is installed on the hosts. Each piece of work is one POSIX sh *program*, which mesosctl generates, sends over
+SSH, and runs as root. The program prints a line for each result.
 
     with ApplyingRun(cluster, transport, action="bootstrap", lock=lock, release_locks=True) as run:
         run.gather()                             # the facts of all hosts
         run.on_hosts(stage, run.alive, work)     # `work` gets a host, and calls `run.apply`
     run.report
 
-Hosts work in parallel. A host that fails drops out of the run, and the others continue. An operation makes several
-runs. The first, its survey, only gathers facts. Later ones `follow` it, and so need not connect or gather again.
+Hosts work in parallel. A host that fails drops out of the run, and the others continue. One command makes several runs.
+Its first run, the *survey*, only gathers facts. Later runs reuse the survey's facts and connections (see `follow`).
 
-Ctrl-C cuts all connections, and cancels the hosts that wait for their turn (`on_hosts`). Nothing is rolled back. A
-program is not killed: it finishes what it is doing, such as installing a package, ends when it notices that nobody
-reads its output, and releases its host's lock. A restart that it still owes is marked on the host for the next run.
+Ctrl-C cuts all connections, and cancels the work that has not begun. Nothing is rolled back, and a running program is
+not killed. The program finishes its current step, such as installing a package. When it notices that nobody reads its
+output, it releases the host's lock and exits. If a service still has to restart, a mark on the host tells the next run.
 """
 
 from __future__ import annotations
@@ -63,9 +66,10 @@ FACTS_STAGE = "facts"
 UNLOCK_TIMEOUT = 60.0
 
 AppWatch = Callable[["Run", Host, Callable[[], None]], HostFailure | None]
-"""Wraps a restart that kills a host's tasks: it calls the function that restarts, and waits for the apps to recover.
+"""A function that supervises a restart which kills a host's Mesos tasks.
 
-It returns a failure if they do not.
+Its third argument performs the restart. The function calls that argument, and then waits for the tasks' apps to
+recover. It returns a failure if the apps do not recover.
 """
 
 
@@ -84,8 +88,10 @@ class Options:
 class Run:
     """Gathers facts from hosts, and runs other read-only programs. Leaving its `with` statement closes the connections.
 
-    `action` is the run's name in the report. With a `lock`, the run locks each host with its first program there. With
-    `release_locks`, it also releases those locks when it ends. `listener` is told of the progress.
+    `action` is the run's name in the report. `listener` is told of the progress.
+
+    `lock` keeps other operators away. If it is given, the first program on each host locks that host. With
+    `release_locks`, the run unlocks the hosts when it ends.
     """
 
     def __init__(
@@ -129,7 +135,8 @@ class Run:
     def close(self) -> None:
         """Release the hosts' locks if this run was told to, and close the connections unless they are the survey's."""
         try:
-            # Ctrl-C has cut this run's connections. The runner then unlocks the hosts over new ones.
+            # Ctrl-C has cut this run's connections. In that case `operations/runner.py` unlocks the hosts over new
+            # connections.
             releases_locks = self._release_locks and not self.report.interrupted
             if self._lock and releases_locks:
                 self._unlock_hosts(self._lock)
@@ -152,8 +159,9 @@ class Run:
     def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, shown: bool = True) -> None:
         """Call `work` for each host in a thread, at most `options.parallel` at a time.
 
-        A TransportError of `work` drops the host from the run. Ctrl-C interrupts running work and cancels the rest;
-        KeyboardInterrupt is raised once all threads have ended. Unless `shown`, the work is not displayed or timed.
+        If `work` raises TransportError, the host is dropped from the run. Ctrl-C interrupts running work and cancels
+        the rest, and KeyboardInterrupt is raised once all threads have ended. If `shown` is false, the work is neither
+        displayed nor timed.
         """
         if not hosts:
             return
@@ -173,6 +181,7 @@ class Run:
                 self.transport.interrupt()
                 raise
 
+        # If the SSH host keys of several hosts have changed, report that as one failure.
         changed_host_keys.join_failures(self.report)
 
     def _work_on(self, host: Host, stage: str, work: Callable[[Host], None], *, shown: bool) -> None:
@@ -196,16 +205,21 @@ class Run:
     # Facts
 
     def gather(self, *, deep: bool = False, prerequisites: bool = True, unlocked: Collection[str] = ()) -> None:
-        """Fill `facts` for every host that can be reached. A run with a lock also locks them, except the `unlocked`.
+        """Fill `facts` for every host that can be reached.
 
-        `deep` adds the costly facts that only diagnoses need; see `engine/gather.py`, also for `prerequisites`.
-        Raises RefusedError, before anything is changed, if another run has the lock of a host.
+        If the run has a lock, this also locks the hosts, except those whose names are in `unlocked`. If another run has
+        locked a host, RefusedError is raised before anything is changed.
+
+        `deep` adds the costly facts that only diagnoses need, such as the results of network tests. If both `deep` and
+        `prerequisites` are true, the facts also cover what an installation needs, such as free disk space.
         """
         lock_holders: dict[str, Holder] = {}
 
         def gather_one(host: Host) -> None:
             execute = partial(self._execute, host)
-            awaited = partial(self._show_awaited_lock, host)  # called if the program has to wait for another's lock
+            # Called if the program has to wait for the lock of another run.
+            awaited = partial(self._show_awaited_lock, host)
+
             try:
                 with self._locking(host, writes=host.name not in unlocked) as lock:
                     self.facts[host.name] = gather(
@@ -226,7 +240,9 @@ class Run:
             raise make_locked_refusal(in_order, self._lock.on_host.control_machine)
 
     def _is_surveyed(self, host: Host) -> bool:
-        """Return whether the survey has the host's facts, and also its lock if this run needs that."""
+        """Return whether the host need not be asked: the survey has its facts, and it is locked if this run needs a
+        lock.
+        """
         has_facts = self._survey is not None and host.name in self._survey.facts
         lacks_lock = self._lock is not None and host.name not in self._lock.held
         return has_facts and not lacks_lock
@@ -248,7 +264,10 @@ class Run:
             self._listener.host_finished(host.name, FACTS_STAGE, surveyed.failure)
 
     def gather_extra(self, extra: Extra, add: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
-        """Add facts that only some checks need, on the hosts that lack them. The survey keeps them for later runs."""
+        """Gather an optional group of facts, `extra`, on the hosts that lack it.
+
+        `add_facts` asks one host, and returns that host's completed facts. The survey keeps them for later runs.
+        """
 
         def add_to(host: Host) -> None:
             self.facts[host.name] = add(self.cluster, host, self.facts[host.name], partial(self._execute, host))
@@ -259,8 +278,8 @@ class Run:
         self.on_hosts(FACTS_STAGE, lacking, add_to, shown=False)
 
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:
-        """Return the current facts of any hosts of the cluster, except those that cannot be reached."""
-        # This run may have changed its own hosts, so the survey answers only for the others.
+        """Return the current facts of `hosts`, which need not belong to this run. Unreachable hosts are left out."""
+        # This run may have changed its own hosts, so the survey's facts are only used for hosts outside this run.
         still_current = self._survey.report.hosts.keys() - self.report.hosts if self._survey else set()
         surveyed = self._survey.facts if self._survey else {}
         facts = {
@@ -275,9 +294,10 @@ class Run:
         return facts
 
     def dry_run(self, host: Host, resources: Sequence[Resource], *, only_restarts: bool = False) -> ResultReader:
-        """Return what the resources would change on any host of the cluster, without adding to the report.
+        """Return what the resources would change on a host, which need not belong to this run. The report is not
+        changed.
 
-        For `only_restarts` see `Mode`. Raises TransportError.
+        With `only_restarts`, the program only has to find out which services would restart. Raises TransportError.
         """
         mode = RESTARTS if only_restarts else PLAN
         program = HostProgram(host.name, resources, mode, mask=self.mask, step_timeout=self.options.step_timeout)
@@ -286,7 +306,7 @@ class Run:
     # The report
 
     def stage_report(self, host: Host, stage: str) -> StageResult:
-        """Return the host's report of this stage, and begin it if the host has just reached the stage."""
+        """Return the host's report of this stage. Create that report if the host has just reached the stage."""
         stages = self.report.hosts[host.name].stages
         if not stages or stages[-1].stage != stage:
             stages.append(StageResult(stage=stage))
@@ -307,7 +327,7 @@ class Run:
 
     @contextmanager
     def waiting(self, host: Host, what: str) -> Iterator[None]:
-        """Show what the run waits for on behalf of a host."""
+        """Show "waiting for WHAT" as the host's activity while the body of the `with` runs."""
         stage = self.report.hosts[host.name].stages[-1].stage
         self._listener.resource_started(host.name, stage, f"waiting for {what}")
         yield
@@ -316,13 +336,16 @@ class Run:
     # The other runs of the operation
 
     def follow(self, survey: Run) -> None:
-        """Use the facts and connections of a run on the same transport. Nothing may have changed since it gathered."""
+        """Reuse the facts and connections of `survey`, an earlier run on the same transport.
+
+        The caller must be sure that no host has changed since the survey gathered its facts.
+        """
         self._survey = survey
         self._connections = survey._connections
         self._started -= survey.report.seconds  # the operator has waited for the survey too
 
     def continue_with(self, cluster: Cluster) -> None:
-        """Replace the run's cluster by one with the same hosts, which has been resolved with their facts."""
+        """Replace the run's cluster. The new cluster has the same hosts, completed with details from their facts."""
         self.cluster = cluster
         self.hosts = [cluster.host(host.name) for host in self.hosts]
 
@@ -346,11 +369,14 @@ class Run:
     # The locks of the hosts
 
     def _locking(self, host: Host, *, writes: bool, unlock: bool = False) -> AbstractContextManager[Lock | None]:
-        """Provide the lock that one program has to take or renew on its host, or None if it needs none."""
+        """Return a context manager that yields the lock which one program has to take or renew, or None if it needs
+        none.
+        """
         if not self._lock or not writes:
             return nullcontext()
 
-        self.connection(host)  # a host that cannot be reached gets no lock to release
+        # Connect first. If that fails, the host is not recorded as one that may need unlocking.
+        self.connection(host)
         return self._lock.track_program(host, unlock=unlock)
 
     def _show_awaited_lock(self, host: Host, holder: str) -> None:
@@ -359,10 +385,10 @@ class Run:
                 self._lock.warn_of_waiting(host, holder)
 
     def _unlock_hosts(self, lock: ClusterLock) -> None:
-        """Release the locks that are left, such as those of hosts that have failed.
+        """Release the locks that are left, for example on hosts that have failed.
 
-        Usually the last program on a host releases its lock. `lock.hosts` has the hosts that may still be locked, and
-        `lock.held` the names of those that certainly are.
+        Usually the last program on a host releases the host's lock. `lock.hosts` has the hosts that may still be
+        locked. `lock.held` has the names of the hosts that are certainly locked.
         """
         unreachable: set[str] = set()
 
@@ -382,7 +408,9 @@ class Run:
             lock.warn(f"{names} could not be reached, and may still be locked for other machines: mesosctl unlock")
 
     def _unlock(self, host: Host, lock: ClusterLock) -> None:
-        """Release one host's lock, or tell the operator that a program which is still working there will do so."""
+        """Release one host's lock. If a program is still working on the host, say that the lock will be released
+        later.
+        """
         execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
         answer = run_query([build_unlock_script(lock.on_host.run)], host.name, execute, PrintedValues)
 
@@ -393,9 +421,10 @@ class Run:
 
 
 class ApplyingRun(Run):
-    """A run that can also apply resources to its hosts. Operations never create one themselves.
+    """A run that can also apply resources to its hosts.
 
-    A `ClusterWriter` opens it to write. A `ClusterReader` opens it only for a dry run, and does not hand it out.
+    Commands do not construct an `ApplyingRun` directly. A command that changes hosts gets it from a `ClusterWriter`.
+    `ClusterReader`, the read-only counterpart, only uses this class internally for dry runs.
     """
 
     def __init__(
@@ -420,27 +449,29 @@ class ApplyingRun(Run):
             listener=listener,
             options=options,
         )
+
         self.watch_apps: AppWatch | None = None
-        """None if no app has to be waited for after a restart."""
+        """Supervises restarts that kill Mesos tasks, or is None if there are no apps to wait for."""
         self.writes: Counter[str] = Counter()
-        """How many programs may have changed each host."""
+        """By host name, the number of programs that may have changed the host."""
         self.service_changes = 0
-        """How often a service of any host was changed, or has failed."""
+        """How many times a service was changed or has failed, on all hosts together."""
         self._pending_restarts: dict[str, frozenset[str]] = {}
         """In a dry run, the services of each host that the stages so far would restart."""
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
         """Apply the resources of a stage to one host, and add their results to the report.
 
-        `HostProgram` compiles them into one sh program, and reads the lines that it prints (`resources/reader.py`). The
+        `HostProgram` compiles the resources into one sh program, and reads the lines that the program prints. The
         program renews the host's lock, compares each resource with what the host has, and changes only those that
-        differ. Without `mode.write` it only compares. It stops at the first resource that fails.
+        differ. If `mode.write` is false, it only compares. It stops at the first resource that fails.
 
-        For a file that differs, the program marks the services that read it for a restart, and saves the original for
-        `reset`. It then writes the content under a temporary name and renames that, so nobody sees half a file. A
-        marked service restarts when its own resource is applied.
+        For a file that differs, the program first marks the file's services for a restart, and saves the original file
+        for `mesosctl reset`. It then writes the new content under a temporary name and renames it, so nobody sees half
+        a file. A marked service restarts when the service's own resource is applied.
 
-        With `unlock`, a run that releases its locks lets this program do so. Raises TransportError if the host fails.
+        If `unlock` and the run's `release_locks` are both true, the program releases the host's lock when it ends.
+        Raises TransportError if the host fails.
         """
         unlock = unlock and self._release_locks
         results = self.stage_report(host, stage).results
@@ -479,7 +510,8 @@ class ApplyingRun(Run):
                 # After a failure or Ctrl-C, the resources that got no result are reported as skipped.
                 results.extend(program.reader.list_skipped())
 
-        # The next program needs a fresh login, because this one may have changed what a login gets, such as its limits.
+        # This program may have changed the limits or the environment of new logins. Log out, so that the next program
+        # logs in again and gets them.
         has_changed = any(result.status is Status.CHANGED for result in reader.results.values())
         if has_changed:
             self.connection(host).log_out()
@@ -508,10 +540,11 @@ class ApplyingRun(Run):
     def check_stages(
         self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, dirty: frozenset[str]
     ) -> tuple[ResultReader, TransportError | None]:
-        """Run the program of the drift check, which compares the resources of several stages with a host.
+        """Compare the resources of several stages with a host, in one program that changes nothing (the "drift check").
 
-        Returns the answer as far as it came, and the error if it ended early. The time counts for `stage`, the first
-        of those stages. `dirty` names the services that earlier stages of a dry run would restart.
+        Returns the reader with the results received so far, and the error if the program ended early. The time is
+        booked to `stage`, which is the first of the stages. `services_to_restart` names the services that earlier
+        stages of a dry run would restart.
         """
         self._listener.host_started(host.name, stage)
         started = time.monotonic()

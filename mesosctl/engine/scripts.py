@@ -18,7 +18,10 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.resources.program import assemble
 
 TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
-"""The definition of the shell function `tell`. `assemble` sets the variable `n` to the nonce."""
+"""The definition of the shell function `tell`.
+
+`$n` is the nonce. `assemble`, which joins pieces of shell code into a program, sets that variable.
+"""
 
 ValueCollector = TypeVar("ValueCollector", bound=PrintedValues)
 
@@ -42,8 +45,8 @@ def run_query(
 ) -> ValueCollector:
     """Run the pieces of shell code in `scripts` as one program on a host, and return the values that it printed.
 
-    `execute` runs a program there, and passes each line of output to a callback. `make_collector` gets the nonce, and
-    returns the object that collects the values. Raises TransportError if the output is incomplete.
+    `execute` runs a program on the host, and passes each line of output to a callback. `make_collector` gets the nonce,
+    and returns the object that collects the values. Raises TransportError if the output is incomplete.
     """
     nonce = secrets.token_hex(8)
     answer = make_collector(nonce)

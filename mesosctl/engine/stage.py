@@ -1,14 +1,16 @@
 """Applies one stage to the hosts of a run, in an order that keeps the cluster available.
 
 A stage is a group of resources (files, packages, services) that all hosts must have before the next stage begins. The
-run holds the connections to the hosts, and the report. A host that fails is dropped from it; the others are "alive".
+run holds the connections to the hosts, and the report. A host that fails is dropped from the run, and the other hosts
+are "alive". There are three orders:
 
-- By default, all hosts go at once.
-- With a canary, one host restarts first. The others follow in batches, and are not restarted if it does not come up.
-- The members of one service, such as ZooKeeper's servers, restart one at a time (see `mesosctl.engine.rolling`).
+- By default, all hosts are changed at once.
+- With a canary, one host restarts its service first. The other hosts follow in batches, but only if the service has
+  come up on the canary.
+- The members of a replicated service, such as ZooKeeper's servers, restart one at a time.
 
-A "shared" service, such as the Docker engine, is one that mesosctl configures but that does not belong to the cluster.
-In every stage, shared services restart in batches, after all hosts have the stage's other resources.
+A "foreign" service, such as the Docker engine, is configured by mesosctl but does not belong to the cluster. In every
+stage, foreign services restart in batches, after all hosts have the stage's other resources.
 """
 
 from __future__ import annotations
@@ -33,19 +35,20 @@ class StageRun:
     run: ApplyingRun
     name: str
     resources: Mapping[str, Sequence[Resource]]
-    """Each host's resources by its name, in the order in which they are applied."""
+    """By host name, the host's resources in the order in which they are applied."""
     mode: Mode
     """Whether the hosts are changed (`write`) or only checked, and whether the resources are undone (`revert`)."""
     is_last: bool
-    """Whether the run ends with this stage, so that the same round trip can release the hosts' locks."""
+    """Whether the run ends with this stage. If so, a host's lock is released as soon as the host has finished."""
 
     def apply(self, *, quorum_role: Role | None = None, rolling_role: Role | None = None, canary: bool = False) -> None:
         """Apply the stage to all hosts of the run that have resources in it.
 
-        Hosts with the `quorum_role` are members of one voting service, and restart one at a time. So do those with the
-        `rolling_role`, which need no majority. With `canary` one host restarts before the others.
+        If `quorum_role` or `rolling_role` is given, the hosts with that role restart one at a time. With `quorum_role`,
+        a host also restarts only while the other hosts form a majority. With `canary`, one host restarts before the
+        others.
         """
-        # Split the stage in two if it has shared services, so that they restart last.
+        # Split the stage in two if it has foreign services, so that those services restart last.
         shared_part = self._select_resources(shared=True)
         if shared_part.resources and (self.mode.write or self.mode.revert):
             main_part = replace(self._select_resources(shared=False), is_last=False)
@@ -66,8 +69,8 @@ class StageRun:
             self._apply_at_once(hosts)
 
     def _restart_shared_services(self) -> None:
-        """Restart the shared services in batches. In a dry run, check all hosts at once."""
-        # They restart even when the stage is undone, because undoing a setting needs a restart just as making it does.
+        """Restart the foreign services in batches. In a dry run, check all hosts at once."""
+        # The services restart even when the stage is undone, because removing a setting needs a restart too.
         restarts = replace(self, mode=replace(self.mode, revert=False))
         if self.mode.write:
             restarts._apply_in_batches(self._list_hosts())
@@ -84,7 +87,8 @@ class StageRun:
             with login_proof.guard_ssh_login(self.run, host, self.name, guarded_resources):
                 self.run.apply(host, self.name, resources, self.mode, unlock=self.is_last)
 
-        # If libraries may be upgraded, one host of each kind goes in a first wave, and the similar hosts in a second.
+        # If libraries may be upgraded, one host of each kind (same OS, same upgrades) goes in a first wave. The similar
+        # hosts follow in a second wave.
         waves = login_proof.split_into_waves(self.run, hosts, self.resources) if self.mode.write else [hosts]
         for wave in waves:
             self.run.on_hosts(self.name, wave, apply_to)
@@ -93,7 +97,7 @@ class StageRun:
         """Apply the stage to a canary and then to batches of hosts, until a restart fails."""
         members = self._ask_members(hosts)
 
-        # A host whose service must not restart now fails without being changed.
+        # `obstacle` says why a restart would do harm at the moment. Such a host fails without being changed.
         for host in self.run.alive:
             if host.name in members and members[host.name].obstacle:
                 self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(members.pop(host.name).obstacle))
@@ -121,9 +125,10 @@ class StageRun:
             failed_host = self._find_failed_restart(names, members)
 
     def _apply_and_await_apps(self, host: Host) -> None:
-        """Apply a restart that stops the host's tasks, and wait until their apps have recovered.
+        """Apply a restart that stops the host's Mesos tasks, and wait until the tasks' apps have recovered.
 
-        The host fails if the apps do not recover. `run.watch_apps` does the waiting, and is None if no app needs it.
+        The host fails if the apps do not recover. The function `run.watch_apps` calls the restart and does the waiting.
+        It is None if there are no apps to wait for.
         """
         if not self.run.watch_apps:
             self._apply_at_once([host])
@@ -142,7 +147,8 @@ class StageRun:
         together = [name for name in together if name in hosts_by_name]
         self._apply_at_once([hosts_by_name[name] for name in together])
 
-        # Each of them now serves unless it has failed. For the quorum it does not matter whether it leads or follows.
+        # Each of those members is now serving, unless its host has failed. An empty `mode` means "not serving". The
+        # quorum check ignores whether a member leads or follows, so "follower" will do for all the others.
         for name in together:
             members[name] = replace(members[name], mode="follower" if self.run.is_alive(name) else "")
         failed_host = self._find_failed_restart(together, members)
@@ -161,7 +167,8 @@ class StageRun:
                 failed_host = failed_host or name
 
     def _ask_members(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
-        """Return the state of each host's service and whether it would restart, in the order of the hosts.
+        """Return the state of each host's service and whether it would restart, by host name and in the order of
+        `hosts`.
 
         The states come from a dry run, whose results are not reported.
         """
@@ -177,11 +184,13 @@ class StageRun:
         return {host.name: members[host.name] for host in hosts if host.name in members}
 
     def _ask_members_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
-        """Return the state of the service's members that this run does not include, because they count for the quorum.
+        """Return the service's state on the hosts that have `role` but are not part of this run.
 
-        A member that cannot be reached is missing from the result, and so counts as not serving.
+        Those hosts count for the quorum too. A host that cannot be reached is missing from the result, and so counts as
+        not serving.
         """
-        # Find the service that has a `member` command, which prints whether the host leads or follows.
+        # Find the replicated service. Its attribute `member` is a shell command that prints whether the host leads or
+        # follows.
         resources = [item for host_resources in self.resources.values() for item in host_resources]
         service = next((item for item in resources if isinstance(item, Service) and item.member), None)
         if not service:
@@ -207,7 +216,7 @@ class StageRun:
         return [host for host in self.run.alive if self.resources.get(host.name)]
 
     def _select_resources(self, *, shared: bool) -> StageRun:
-        """Return the stage with only the restarts of shared services, or with everything else."""
+        """Return a copy of the stage with only the restarts of foreign services, or with everything except those."""
         selected: dict[str, list[Resource]] = {}
         for name, resources in self.resources.items():
             if matching := [resource for resource in resources if concerns_foreign_service(resource) is shared]:

@@ -1,7 +1,8 @@
 """Uploads the files that a host's resources need, before the shell program that applies those resources runs.
 
-Two kinds of resources need uploads. An `Archive` is one tarball to unpack. A `Delivery` is a set of files with a
-command that uses them. The host's facts tell which files it already has, and those are not sent again.
+A resource is a piece of desired state on a host, and two kinds need uploads. An `Archive` is one tarball to unpack. A
+`Delivery` is a set of files, together with a command that uses them. The facts that were gathered from the host tell
+which files it already has, and those files are not sent again.
 """
 
 from __future__ import annotations
@@ -65,11 +66,12 @@ def _find_unsent_files(delivery: Delivery, facts: Facts | None) -> list[SentFile
 
 
 def get_upload_path(archive: Archive) -> str:
-    """Return the path on the host at which the resource expects its archive."""
+    """Return the path on the host to which the archive is uploaded."""
     return f"{STATE_DIR}/upload/{archive.sha256}"
 
 
 def _has_archive(archive: Archive, facts: Facts) -> bool:
     is_uploaded = archive.sha256 in facts.uploads
+    # `facts.releases` has the path and the checksum of each unpacked archive.
     is_unpacked = (archive.path, archive.sha256) in facts.releases
     return is_uploaded or is_unpacked
