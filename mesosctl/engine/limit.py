@@ -28,12 +28,12 @@ class Limit:
     stages: frozenset[str] | None
 
 
-def parse(words: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] = ()) -> Limit:
+def parse(option_values: Iterable[str], cluster: DeclaredCluster, stages: Sequence[str] = ()) -> Limit:
     """Return the limit that the values of `--limit` describe. Without any values, it selects everything.
 
     `stages` are the stage names that the command accepts. Raises UsageError for an unknown name, or if no host is left.
     """
-    names = [name.strip() for word in words for name in word.split(",") if name.strip()]
+    names = [name.strip() for word in option_values for name in word.split(",") if name.strip()]
     host_names: set[str] = set()
     roles: set[Role] = set()
     stage_names: set[str] = set()

@@ -37,7 +37,7 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
     """
     first: list[Host] = []
     waiting: list[Host] = []
-    seen_kinds: set[object] = set()
+    seen_os_and_upgrades: set[object] = set()
 
     for host in hosts:
         facts = run.facts.get(host.name)
@@ -51,12 +51,12 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
         # Debian's packages declare which libraries they work with, so on Debian only a known upgrade is a risk. On the
         # RHEL family, a package with unknown effects ("unforeseen") is a risk too.
         is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
-        kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
-        if is_at_risk and kind in seen_kinds:
+        os_and_upgrades = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
+        if is_at_risk and os_and_upgrades in seen_os_and_upgrades:
             waiting.append(host)
         else:
             first.append(host)
-        seen_kinds.add(kind)
+        seen_os_and_upgrades.add(os_and_upgrades)
 
     return [first, waiting] if waiting else [first]
 

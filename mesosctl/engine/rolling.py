@@ -67,14 +67,14 @@ def read_member_state(dry_run: ResultReader) -> RollingMember:
     return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
-def plan_restart_order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
+def plan_restart_order(members: Mapping[str, RollingMember], quorum: int) -> tuple[list[str], list[str]]:
     """Return two lists of hosts: those that are changed first, all together, and those that then restart one by one.
 
     The leader is last in the second list. `quorum` is how many members must be serving, or 0 if the service needs no
     quorum.
     """
-    serving = [name for name, item in members.items() if item.mode]
-    if len(serving) < needed:
+    serving = [name for name, member in members.items() if member.mode]
+    if len(serving) < quorum:
         return list(members), []
     one_by_one = [name for name in serving if members[name].restarts]
     one_by_one.sort(key=lambda name: members[name].mode == "leader")
@@ -86,7 +86,7 @@ def split_at_canary(members: Mapping[str, RollingMember]) -> tuple[list[str], li
 
     The first group has one host that restarts (the canary), and all hosts that need no restart.
     """
-    restarting = [name for name, item in members.items() if item.restarts]
+    restarting = [name for name, member in members.items() if member.restarts]
     waiting = restarting[1:]  # all but the canary
     return [name for name in members if name not in waiting], waiting
 
@@ -103,9 +103,9 @@ def plan_turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
     The canary's group comes first, and then the batches. The hosts whose restart stops Mesos tasks come last, each in a
     group of its own.
     """
-    first, others = split_at_canary({name: item for name, item in members.items() if not item.ends_tasks})
-    alone = [[name] for name, item in members.items() if item.ends_tasks]
-    return [turn for turn in (first, *split_into_batches(others), *alone) if turn]
+    first, others = split_at_canary({name: member for name, member in members.items() if not member.ends_tasks})
+    alone = [[name] for name, member in members.items() if member.ends_tasks]
+    return [group for group in (first, *split_into_batches(others), *alone) if group]
 
 
 def make_unsafe_restart_failure(obstacle: str) -> HostFailure:
@@ -136,18 +136,18 @@ def make_tasks_spared_failure(culprit: str) -> HostFailure:
     )
 
 
-def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], voters: int) -> HostFailure | None:
+def check_quorum_for_restart(host: str, members: Mapping[str, RollingMember], total: int) -> HostFailure | None:
     """Return a failure if restarting this member now would cost the quorum, and otherwise None.
 
     `total` is the number of members that the service has. With fewer than three, every restart costs the quorum, so
     waiting would not help and the restart is allowed.
     """
-    serving = sum(bool(item.mode) for name, item in members.items() if name != host)
-    if voters < 3 or serving >= majority(voters):
+    serving = sum(bool(member.mode) for name, member in members.items() if name != host)
+    if total < 3 or serving >= majority(total):
         return None
     return HostFailure(
         cause="quorum",
-        message=f"not restarted: only {serving} of the other {voters - 1} members are serving, and the restart would "
-        f"cost the quorum of {majority(voters)}",
+        message=f"not restarted: only {serving} of the other {total - 1} members are serving, and the restart would "
+        f"cost the quorum of {majority(total)}",
         fix="bring the other members back first (`mesosctl status` shows them), then run this again",
     )

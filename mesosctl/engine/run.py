@@ -218,12 +218,18 @@ class Run:
         def gather_one(host: Host) -> None:
             execute = partial(self._execute, host)
             # Called if the program has to wait for the lock of another run.
-            awaited = partial(self._show_awaited_lock, host)
+            on_lock_wait = partial(self._show_awaited_lock, host)
 
             try:
                 with self._locking(host, writes=host.name not in unlocked) as lock:
                     self.facts[host.name] = gather(
-                        self.cluster, host, execute, lock=lock, deep=deep, prerequisites=prerequisites, awaited=awaited
+                        self.cluster,
+                        host,
+                        execute,
+                        lock=lock,
+                        deep=deep,
+                        prerequisites=prerequisites,
+                        awaited=on_lock_wait,
                     )
             except LockedError as error:
                 lock_holders[host.name] = error.holder
@@ -263,14 +269,14 @@ class Run:
             self._listener.host_started(host.name, FACTS_STAGE)
             self._listener.host_finished(host.name, FACTS_STAGE, surveyed.failure)
 
-    def gather_extra(self, extra: Extra, add: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
+    def gather_extra(self, extra: Extra, add_facts: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
         """Gather an optional group of facts, `extra`, on the hosts that lack it.
 
         `add_facts` asks one host, and returns that host's completed facts. The survey keeps them for later runs.
         """
 
         def add_to(host: Host) -> None:
-            self.facts[host.name] = add(self.cluster, host, self.facts[host.name], partial(self._execute, host))
+            self.facts[host.name] = add_facts(self.cluster, host, self.facts[host.name], partial(self._execute, host))
             if self._survey and host.name in self._survey.facts:
                 self._survey.facts[host.name] = self.facts[host.name]
 
@@ -538,7 +544,7 @@ class ApplyingRun(Run):
         upload.send(resources, self.facts.get(host.name), put, show_activity)
 
     def check_stages(
-        self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, dirty: frozenset[str]
+        self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, services_to_restart: frozenset[str]
     ) -> tuple[ResultReader, TransportError | None]:
         """Compare the resources of several stages with a host, in one program that changes nothing (the "drift check").
 
@@ -555,7 +561,13 @@ class ApplyingRun(Run):
             # A drift check that precedes a real run renews the lock, although it changes nothing else.
             with self._locking(host, writes=mode.before_writing) as lock:
                 program = HostProgram(
-                    host.name, resources, mode, mask=self.mask, step_timeout=timeout, lock=lock, dirty=dirty
+                    host.name,
+                    resources,
+                    mode,
+                    mask=self.mask,
+                    step_timeout=timeout,
+                    lock=lock,
+                    dirty=services_to_restart,
                 )
                 reader = program.reader
                 program.run(partial(self._execute, host))

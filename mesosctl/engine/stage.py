@@ -49,11 +49,11 @@ class StageRun:
         others.
         """
         # Split the stage in two if it has foreign services, so that those services restart last.
-        shared_part = self._select_resources(shared=True)
-        if shared_part.resources and (self.mode.write or self.mode.revert):
-            main_part = replace(self._select_resources(shared=False), is_last=False)
+        foreign_part = self._select_resources(foreign=True)
+        if foreign_part.resources and (self.mode.write or self.mode.revert):
+            main_part = replace(self._select_resources(foreign=False), is_last=False)
             main_part.apply(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
-            shared_part._restart_shared_services()
+            foreign_part._restart_shared_services()
             return
 
         hosts = self._list_hosts()
@@ -95,18 +95,18 @@ class StageRun:
 
     def _apply_in_batches(self, hosts: Sequence[Host]) -> None:
         """Apply the stage to a canary and then to batches of hosts, until a restart fails."""
-        members = self._ask_members(hosts)
+        states = self._ask_members(hosts)
 
         # `obstacle` says why a restart would do harm at the moment. Such a host fails without being changed.
         for host in self.run.alive:
-            if host.name in members and members[host.name].obstacle:
-                self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(members.pop(host.name).obstacle))
+            if host.name in states and states[host.name].obstacle:
+                self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(states.pop(host.name).obstacle))
 
         failed_host = ""
-        for names in rolling.plan_turns(members):
+        for names in rolling.plan_turns(states):
             batch = [host for host in self.run.alive if host.name in names]
             # A host whose restart stops its Mesos tasks is alone in its batch.
-            ends_tasks = members[names[0]].ends_tasks
+            ends_tasks = states[names[0]].ends_tasks
 
             if failed_host:
                 failure = (
@@ -122,7 +122,7 @@ class StageRun:
                 self._apply_and_await_apps(batch[0])
             else:
                 self._apply_at_once(batch)
-            failed_host = self._find_failed_restart(names, members)
+            failed_host = self._find_failed_restart(names, states)
 
     def _apply_and_await_apps(self, host: Host) -> None:
         """Apply a restart that stops the host's Mesos tasks, and wait until the tasks' apps have recovered.
@@ -215,10 +215,10 @@ class StageRun:
         """Return the hosts that have not failed and have resources in this stage."""
         return [host for host in self.run.alive if self.resources.get(host.name)]
 
-    def _select_resources(self, *, shared: bool) -> StageRun:
+    def _select_resources(self, *, foreign: bool) -> StageRun:
         """Return a copy of the stage with only the restarts of foreign services, or with everything except those."""
         selected: dict[str, list[Resource]] = {}
         for name, resources in self.resources.items():
-            if matching := [resource for resource in resources if concerns_foreign_service(resource) is shared]:
+            if matching := [resource for resource in resources if concerns_foreign_service(resource) is foreign]:
                 selected[name] = matching
         return replace(self, resources=selected)
