@@ -1,8 +1,10 @@
-"""Turns the words with which a host reports a change into `HostEffect`s, from which plans and logs are written.
+"""Parses the short message in which a host reports a change, such as `start and enable`, into `HostEffect`s.
 
-mesosctl changes a host with a shell program (see `program.py`). For each resource that differs, such as a file or a
-service, the program prints a few words: `create`, `start and enable`, `install a b`, and so on. A `HostEffect` is a
-verb and its target. If the effect only adds something to the host, its field `adds` has the kind of that thing.
+mesosctl changes a host with a shell program (see `program.py`). The program prints a message for each resource, such as
+a file or a service, that is not as declared. Examples are `create`, `start and enable` and `install curl tar`.
+
+A `HostEffect` is a verb and its target, such as "restart zookeeper". Plans and logs are worded from these effects. If
+an effect only adds something to the host, its field `adds` says what kind of thing is added, such as `file`.
 """
 
 from __future__ import annotations
@@ -28,9 +30,9 @@ KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: 
 
 
 def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
-    """Return the effects that these words of the host's program describe for the resource.
+    """Return the effects that `message`, the host's report about this resource, describes.
 
-    Unknown words become a single effect with the general verb CHANGE, which quotes their first line.
+    An unknown message becomes a single effect, which has the general verb CHANGE and quotes the message's first line.
     """
     if not words:
         return ()
@@ -61,10 +63,10 @@ def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
 
 
 def _describe_target(resource: Resource) -> str:
-    """Return what a message calls the resource.
+    """Return the name of the resource in plans and logs.
 
-    A file, an archive or a service is given by its path or name alone. The id of other resources begins with their
-    kind.
+    For a file, an archive or a service, that is just the path or the name. Any other resource is given by its id, which
+    includes its kind, as in `directory /etc/mesos`.
     """
     if isinstance(resource, File | FileReverted | Archive):
         return resource.path

@@ -1,16 +1,18 @@
 """Compiles a list of resources (files, packages, services …) into one POSIX sh program for a host.
 
-The program checks each resource, and changes it unless this is a dry run. It prints a line for each, which `reader.py`
-parses and documents. The shell functions that do the work are in the `*.sh` files of this folder, which together are
-called the "prelude". A program consists of the prelude functions that it needs, and one call for each resource.
+The program checks each resource. Unless it is a dry run, it also changes the resources that differ. It prints a result
+line for each resource; `reader.py` documents and parses those lines.
 
-A call, also called a "step", begins with the name of a prelude function and the resource's index in the list. The
-functions that undo something mostly begin with `un`, as in `undirectory`. In the code below, `_q` quotes one word for
-the shell, and `_words` several. A "run" is one execution of a command, which sends programs to many hosts.
+A program has two parts. The "prelude" defines the shell functions that do the work. They come from the `*.sh` files of
+this folder. Then follows one call of a prelude function for each resource, also called a "step". The first argument is
+always the resource's index in the list, as in `account 3 mesos /var/lib/mesos`. Most functions that undo a resource
+begin with `un`, as in `undirectory`.
 
-The calls are wrapped in `main() { … }; main </dev/null; exit`, so that a program whose transfer is cut off runs
-nothing. All files and directories are checked with one `sha256sum` and one `stat`, and all packages with one query.
-Only differences cost further processes.
+The calls are wrapped in `main() { … }; main </dev/null; exit`, so that nothing is executed if the program's transfer is
+cut off. To start few processes, the program checks all files and directories with one `sha256sum` and one `stat`, and
+all packages with one query.
+
+In the code below, `_q` is short for `shlex.quote`.
 """
 
 from __future__ import annotations
@@ -61,19 +63,19 @@ PRELUDE_FILES = (
 """The files of the prelude, without their extension."""
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
-"""A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
+"""Matches one function definition: a single line, or all lines up to a closing brace in the first column."""
 _FUNCTION_SERIES = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
 """A series of consecutive function definitions."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
-"""A word that can be a command, unlike a variable or a part of a path."""
+"""Matches a word that could be the name of a shell function. Variables and parts of paths do not match."""
 _PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
-"""A check that is one silent command with literal arguments, and so needs no subshell."""
+"""Matches a `Command.check` that is one silent command with literal arguments. Such a check needs no subshell."""
 
 STATE_DIR = "/var/lib/mesosctl"
-"""The host's folder for everything that `reset` needs to undo changes. The prelude calls it `$S`."""
+"""The folder in which a host keeps what `mesosctl reset` needs to undo changes. The prelude calls it `$S`."""
 
 SAFE_PATH = re.compile(r"/[A-Za-z0-9_.,:@%+=/~-]*")
-"""The paths that are allowed. The program uses paths unquoted in lists, so any other path raises ValueError."""
+"""Matches the paths that a resource may have. The program puts paths into lists without quoting them."""
 
 
 @frozen(kw_only=True)
@@ -87,19 +89,22 @@ class Mode:
     diff: bool = False
     """Print the old content of files, so that diffs can be made."""
     only_restarts: bool = False
-    """A dry run that only has to report which services would restart, and the state of services with a quorum.
+    """Whether this dry run only has to find out which services would restart.
 
-    It may report other resources as up to date.
+    It also reports which members of a quorum lead or follow (see `asks_members`). It may report all other resources as
+    up to date, even if they differ.
     """
     before_writing: bool = False
-    """A dry run whose result decides which hosts get a writing program.
+    """Whether this dry run precedes a real run, which will skip the hosts that have nothing to do.
 
-    It also finds the services that such a program would have to wait for.
+    The program then also reports services that need no change, but are not ready yet. The real run must wait for those
+    services, so it must not skip their host.
     """
     asks_members: bool = True
-    """Whether a dry run asks the members of a service with a quorum, such as ZooKeeper, whether they lead or follow.
+    """Whether a dry run asks each member of a quorum, such as a ZooKeeper server, if it is the leader or a follower.
 
-    If the order of restarts is derived from the dry run, it must ask. Otherwise all members would restart at once.
+    Members are restarted one at a time, and the answers decide the order. So this must be set if restarts are planned
+    from the dry run. Without the answers, all members would restart at once.
     """
 
 
@@ -110,21 +115,25 @@ RESTARTS = Mode(write=False, only_restarts=True)
 
 @frozen(kw_only=True)
 class Lock:
-    """The lock that a writing program takes or renews on its host.
+    """The lock that a program takes or renews before it changes its host.
 
-    `run` is the id of the run, `control_machine` the machine on which it was started, and `client` its process id
-    there. `seconds` is how long the lock lasts without being renewed. `owner` is shown to others who find the host
-    locked, and `action` is the run's name in the host's log of changes.
+    The lock belongs to a "run", which is one execution of a mesosctl command. A run sends many programs to many hosts.
     """
 
     run: str
+    """The id of the run."""
     control_machine: str
+    """The machine on which mesosctl was started."""
     seconds: int
+    """How long the lock lasts if it is not renewed."""
     owner: str
+    """The text that is shown to other operators who find the host locked."""
     action: str = ""
+    """The name of the run in the host's log of changes."""
     client: int = 0
+    """The process id of mesosctl on `control_machine`."""
     held: bool = False
-    """Whether the run already holds this lock. If so and the lock is gone, the program fails instead of retaking it."""
+    """Whether the run has taken this lock earlier. If the lock has disappeared since then, the program fails."""
 
 
 def compile_program(
@@ -139,16 +148,19 @@ def compile_program(
 ) -> str:
     """Return the text of the program that checks, changes or undoes these resources on a host.
 
-    `nonce` is a random word with which the program begins each line of its output. `step_timeout` is the limit, in
-    seconds, for one package or service step. `dirty` lists the services that earlier stages of a dry run would restart.
-    With `unlock`, the lock is released when the program ends, even if it fails.
+    `nonce` is a random word. The program prints it at the start of each output line. `step_timeout` is the limit, in
+    seconds, for one package or service step. With `unlock`, the lock is released when the program ends, even if the
+    program fails.
+
+    `dirty` is for dry runs. It lists services to report as needing a restart, because the dry run of an earlier program
+    has found changes that affect them.
     """
-    # Set the variables that the prelude reads.
-    # Set the variables that the prelude reads. `open_state` reads the host's notes about earlier changes.
+    # Set the variables that the prelude reads. The function `open_state` loads the host's record of earlier changes.
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_compile_log_variables(resources, lock))
-    # The prelude needs the list of all directories in which services keep data or logs.
+    # When the prelude looks for foreign files in a service's directory, it must recognize the directories of other
+    # services. Only directories for a service's data or logs have `entries`.
     service_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if service_directories and not mode.revert:
         body.append(f"managed={_q(' '.join(service_directories))}\n")
@@ -168,7 +180,8 @@ def compile_program(
 def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     """Return the resource without the fields that a dry run does not use.
 
-    The proxy is removed too, because its exported variables would also affect the checks of later resources.
+    The `proxy` of a package resource is among them. The program would export the proxy variables, and they would affect
+    the checks of later resources.
     """
     if isinstance(item, Command):
         return replace(item, apply="")
@@ -191,8 +204,8 @@ def _compile_log_variables(resources: Sequence[Resource], lock: Lock) -> str:
 def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False) -> str:
     """Return a whole program for the shell code in `body`.
 
-    It begins with the prelude functions that the code calls, takes the host's lock if one is given, and ends its output
-    with the line `NONCE end`.
+    The program defines the prelude functions that `body` calls, takes the host's lock if `lock` is given, and runs
+    `body`. Its last line of output is `NONCE end`.
     """
     # The prelude calls the nonce `n`, and `w` says whether the program may write.
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
@@ -207,7 +220,7 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
 
 
 def without_comments(script: str) -> str:
-    """Return a script without its blank lines and comment lines. No quoted text in it may contain such lines."""
+    """Return a script without its blank lines and comment lines. Quoted text in the script must have no such lines."""
     return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
@@ -226,16 +239,16 @@ def _load_prelude() -> tuple[str, dict[str, str]]:
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
 def _find_called_functions(text: str) -> frozenset[str]:
-    """Return the prelude functions that this shell code may call: all whose name occurs in it as a word."""
+    """Return the names of the prelude functions that occur as words in this shell code, and so may be called by it."""
     _, functions = _load_prelude()
     return frozenset(functions.keys() & _WORD.findall(text))
 
 
 @functools.cache
 def _build_prelude(called: frozenset[str]) -> str:
-    """Return the prelude with only the `called` functions, and those that they call in turn.
+    """Return the prelude with only the `called` functions, and the functions that they call in turn.
 
-    Its size matters, because every program of a run carries its own copy, and bash reads it one byte at a time.
+    The prelude must be small, because each program carries its own copy, and bash reads the program one byte at a time.
     """
     statements, functions = _load_prelude()
     needed = called.union(*(_find_called_functions(functions[name]) for name in called))
@@ -288,7 +301,11 @@ def _split_at_functions(script: str) -> Sequence[str]:
 
 
 def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:
-    """Return the call for a `Command`. Repeated function definitions are replaced by their `variables`."""
+    """Return the call for a `Command`.
+
+    `variables` maps the text of repeated function definitions to the shell variable that holds that text. In the call,
+    the variable replaces the definitions.
+    """
 
     def quote_script(script: str) -> str:
         return "".join(
@@ -311,10 +328,10 @@ def _compile_query_lists(resources: Sequence[Resource]) -> str:
 
 
 def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
-    """Return extra arguments for the `packages` call of `first`: the later packages that can be installed with it.
+    """Return extra arguments that make the `packages` call of `first` install later packages in the same transaction.
 
-    Only apt gets any. With dnf, installing Python may upgrade OpenSSL and break sshd, which must not happen before the
-    earlier resources have succeeded.
+    This saves time, but is only done with apt. With dnf, installing Python may upgrade OpenSSL and break sshd. That
+    must not happen before the earlier resources have succeeded.
     """
     if first.manager != "apt":
         return ""
@@ -332,8 +349,8 @@ def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
 def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
     """Yield the shell code that undoes the resources, from last to first.
 
-    Services that mesosctl does not own, but whose configuration it changes (a running Docker), come last. They are
-    restarted once all of that configuration has been undone.
+    The exception is a service that belongs to other software, such as a Docker that mesosctl only configures. Such
+    services come at the end, so that they restart after all of their configuration has been undone.
     """
     indexed = list(enumerate(resources))
     foreign_services = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
@@ -344,7 +361,7 @@ def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
 
 
 def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
-    """Yield the calls for a batch of files and directories. `flush` moves the new files into place together."""
+    """Yield the calls for a batch of files and directories. The last call, `flush`, moves all new files into place."""
     yield f"files {_q(' '.join(_safe_path(item.path) for _, item in batch))}\n"
     for index, item in batch:
         yield (
@@ -357,9 +374,10 @@ def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) ->
 
 
 def _hide_old_content(item: Resource, step: str) -> str:
-    """Return the call `step`, wrapped so that it does not print the old content if that is secret or not needed.
+    """Return the call `step`. If the resource's old content must not be printed, set `hush` around the call.
 
-    The old content is not needed for a `FileReverted`, which gets no diff.
+    A file or block normally prints its old content, for a diff. That must not happen if the content is secret. It is
+    also pointless for a `FileReverted`, which gets no diff.
     """
     hush = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if hush else step
@@ -424,9 +442,10 @@ def _safe_path(path: str) -> str:
 
 
 def format_entries(entries: Sequence[str]) -> str:
-    """Return `Directory.entries`, the patterns for what a service writes there, as the prelude expects them.
+    """Return `Directory.entries` as one text for the prelude. They are patterns for the files that a service writes.
 
-    Raises ValueError for an unsafe pattern, such as one that could match the directory itself or everything in it.
+    Raises ValueError for an unsafe pattern, such as a pattern that could match the directory itself or all its
+    contents.
     """
     for entry in entries:
         if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+|-)?)?", entry):
@@ -435,7 +454,7 @@ def format_entries(entries: Sequence[str]) -> str:
 
 
 def _escape_path(path: str) -> str:
-    """Return the file name under which the host keeps the original of a path."""
+    """Return the file name under which the host keeps a backup of the original file at `path`."""
     return path.replace("/", "%")
 
 
@@ -445,7 +464,7 @@ def _escape_regex(key: str) -> str:
 
 
 def format_block(item: Block) -> str:
-    """Return the block as it stands in the file, with its markers but no final newline, or "" if it is empty."""
+    """Return the block's lines between its two marker lines, without a final newline. An empty block gives ""."""
     begin, end = _format_markers(item)
     content = item.content.rstrip("\n")
     return f"{begin}\n{content}\n{end}" if content else ""
@@ -456,6 +475,7 @@ def _format_markers(item: Block) -> tuple[str, str]:
 
 
 def _compile_block(item: Block, text: str, index: int) -> str:
+    """Return the call that sets the block to `text`. An empty `text` removes the block."""
     begin, end = _format_markers(item)
     words = _words(_safe_path(item.path), item.name, begin, end, text, item.mode, _owner(item), _services(item))
     return f"block {index} {words}"
@@ -520,6 +540,7 @@ def _(item: Account, index: int) -> str:
 
 @_compile_revert.register
 def _(item: Account, index: int) -> str:
+    # Accounts are never removed. `say` only prints the result line.
     return f"say {index} ok kept"
 
 
@@ -543,6 +564,7 @@ def _(item: PackageVersions, index: int) -> str:
 
 @_compile_revert.register
 def _(item: PackageVersions, index: int) -> str:
+    # Version changes are never undone. `say` only prints the result line.
     return f"say {index} ok kept"
 
 
@@ -586,13 +608,14 @@ def _(item: Service, index: int) -> str:
 
 @_compile_revert.register
 def _(item: Service, index: int) -> str:
-    # Another program's service is not removed. It only has to restart with the undone configuration.
+    # A service of other software (`only_if_installed`) is not removed. It only restarts with the restored
+    # configuration.
     return _compile_apply(item, index) if item.only_if_installed else _compile_service_revert(item, index)
 
 
 @_compile_revert.register(ServiceRemoved)
 def _compile_service_revert(item: Service | ServiceRemoved, index: int) -> str:
-    # The last argument says whether to enable the units again that this service has replaced.
+    # The last argument, "1", enables again any systemd units that this service had replaced.
     return f"unservice {index} {_words(item.name, item.manager, '1')}"
 
 

@@ -1,8 +1,8 @@
 """Reads the lines that a host's sh program prints, and turns them into a `Result` for each resource.
 
-`program.py` generates the program, and `say` in `prelude.sh` prints most of its lines. Every line begins with the
-program's NONCE, a random word. Lines without it are ignored, because a login shell may print anything. INDEX counts
-the program's resources from 0.
+A resource is a desired state, such as a file or a service. `program.py` generates the program that checks and changes
+a list of resources. Every line of its output begins with the program's NONCE, a random word. Other lines are ignored,
+because a login shell may print anything. INDEX is the position of a resource in the list, counted from 0.
 
 Each resource ends with one line that has its status:
 
@@ -18,23 +18,23 @@ Other lines tell more about a resource. `old`, `out` and `does` come before its 
 
 | line after NONCE        | meaning                                                                                   |
 | ----------------------- | ----------------------------------------------------------------------------------------- |
-| `INDEX begin [WAIT]`    | Work that may take long has begun. WAIT says what it waits for, or what goes with it.     |
+| `INDEX begin [DETAIL]`  | Slow work has begun. DETAIL is for people: `waits for …` or `along with OTHER PACKAGES`.  |
 | `INDEX old BASE64`      | The previous content of a file or block, for its diff. Never sent for a secret.           |
 | `INDEX out LINE`        | One line of a failed command's output. These lines are added to the MESSAGE.              |
-| `INDEX does ACTION…`    | What is done, where the engine must know: start, restart, enable, permissions or remove.  |
+| `INDEX does ACTION…`    | The kind of change: `start`, `restart`, `enable`, `permissions` or `remove`.              |
 | `INDEX note TEXT`       | A remark for the operator, which the report lists under the host.                         |
-| `INDEX member [STATE]`  | In a dry run, a voting service's state, such as `leader`. Empty if it does not serve.     |
+| `INDEX member [STATE]`  | In a dry run: a service's state in its quorum, such as `leader`. Empty if it has none.    |
 | `INDEX unfinished`      | In a dry run: nothing differs, but a real run has work, such as deleting a leftover file. |
 
-The remaining lines are about the whole program:
+The remaining lines are about the whole program. A program locks its host before it changes anything.
 
 | line after NONCE        | meaning                                                                                   |
 | ----------------------- | ----------------------------------------------------------------------------------------- |
-| `awaited HOLDER`        | The program waits for one that an earlier run has left. See `engine/lock_holder.py`.      |
-| `held_by HOLDER`        | Another run has the host's lock. `lock failed` follows.                                   |
+| `awaited HOLDER`        | The program waits for the lock, which a leftover program of an earlier run still holds.   |
+| `held_by HOLDER`        | Another run of mesosctl has the lock. The line `lock failed` follows.                     |
 | `cause ID`              | The id of the failure that follows, if the program knows it (`engine/failure_causes.py`). |
-| `lock out LINE`         | Output that explains the next line. It is not used.                                       |
-| `lock failed MESSAGE`   | The host cannot be locked, or has the state of a later release. No resource was tried.    |
+| `lock out LINE`         | A command's output that explains the following `lock failed`. It is ignored.              |
+| `lock failed MESSAGE`   | Nothing was tried: the host cannot be locked, or a newer mesosctl has changed it.         |
 | `end`                   | The program has run to its end. Without this line or a failure, its output was cut off.   |
 """
 
@@ -55,11 +55,13 @@ SECRET_DIFF_TEXT = "content differs; it is secret and not shown"
 """The text that is shown instead of the diff of a secret file."""
 
 Started = Callable[[int, str], None]
-"""A callback for a resource whose work may take long. It gets the index, and what is being waited for, or ""."""
+"""Called when slow work on a resource begins. It gets the resource's index, and a detail for people, which may be
+"".
+"""
 Finished = Callable[[int, Result], None]
 """A callback that gets the index and the result of a resource."""
 Awaited = Callable[[str], None]
-"""A callback for when the program begins to wait for the host's lock. It gets the holder of the lock."""
+"""Called when the program begins to wait for the host's lock. It gets a description of the lock's holder."""
 
 
 def ignore_progress(*_: object) -> None:
@@ -67,10 +69,10 @@ def ignore_progress(*_: object) -> None:
 
 
 class ResultReader:
-    """Collects the results of one program. Pass it each line of the program's output as it arrives.
+    """Collects the results of one program. Pass each line of the program's output to `read_line` as it arrives.
 
-    `resources`, `nonce`, `revert` and `diff` must be those that the program was compiled with. `mask` hides secrets in
-    all text from the host. `started`, `finished` and `awaited` are told of the progress.
+    `resources`, `nonce`, `revert` and `diff` must have the values that the program was compiled with. `mask` hides
+    secrets in all text from the host. The callbacks `started`, `finished` and `awaited` report the progress.
     """
 
     def __init__(
@@ -106,18 +108,18 @@ class ResultReader:
         self.indexed_notes: list[tuple[int, str]] = []
         """Remarks for the operator, each with the index of its resource."""
         self.unfinished: set[int] = set()
-        """The indices of resources that need no change, but leave work for a program that writes."""
+        """The indices of resources that need no change, although a real run would have work, such as cleaning up."""
         self.members: dict[int, str] = {}
         """By index, the state (such as `leader`) of each service that is a member of a quorum."""
 
         self.complete = False
         """Whether the program has run to its end."""
         self.cause = ""
-        """The id of the cause for which the program has ended early, if it is known."""
+        """The id of the failure that has ended the program early, if the program has reported one."""
         self.locked = ""
-        """The error message if the program could not take the host's lock, and otherwise ""."""
+        """The error message if the program could not take the host's lock. It is "" if locking did not fail."""
         self.holder = ""
-        """Who holds the lock instead; see `engine.lock_holder`."""
+        """A description of the other run that holds the lock. `engine.lock_holder` parses it."""
 
     @property
     def notes(self) -> list[str]:
@@ -212,8 +214,8 @@ class ResultReader:
         if resource.secret:
             return SECRET_DIFF_TEXT
 
-        # When a resource is undone, there is a diff only if known content is removed. Otherwise an original may be
-        # restored, and only the host knows its content.
+        # Undoing a resource may restore an original file, whose content only the host knows. So a diff can be made only
+        # if the content is simply removed, and the host has sent that content.
         removes_known_content = Action.REMOVE in actions and index in self._old_content
         if self._revert and not removes_known_content:
             return ""
@@ -226,9 +228,9 @@ class ResultReader:
 
 @functools.lru_cache(maxsize=256)  # a file that lists all hosts changes in the same way on each
 def _make_unified_diff(path: str, before: str, after: str) -> str:
-    """Return the diff between two contents of a file, or a sentence if a diff would not show the difference."""
-    # Private keys are hidden before the diff is made. A diff may show only the middle of a key, which could no longer
-    # be recognized as one.
+    """Return the diff between two versions of a file, or an explanation if a diff would not show the difference."""
+    # Hide private keys before making the diff. A diff may show only the middle of a key, and those lines alone could
+    # not be recognized as a key.
     shown_before, shown_after = hide_keys(before), hide_keys(after)
     if before != after and shown_before == shown_after:
         return SECRET_DIFF_TEXT
@@ -242,7 +244,7 @@ def _make_unified_diff(path: str, before: str, after: str) -> str:
 
 
 def _find_subject(resource: Resource) -> str:
-    """Return the name of a service or the target of a link, and "" for other resources."""
+    """Return the value for `Result.subject`: a service's name, a link's target, or "" for any other resource."""
     if isinstance(resource, Service):
         return resource.name
     return resource.target if isinstance(resource, Link) else ""

@@ -22,9 +22,10 @@ class Resource:
     """Base of all resources."""
 
     notify: tuple[str, ...] = ()
-    """The services that are restarted when this resource changes, because their running process has read it.
+    """The services that are restarted when this resource changes, because they only read it at their start.
 
-    A package source lists `apt-lists` here, so that the next installation refreshes the package lists.
+    The resource for a package repository lists the special name `apt-lists` here. That makes the next installation
+    refresh apt's package lists.
     """
     reread_by: tuple[str, ...] = ()
     """The services that reread this resource by themselves, and so need no restart.
@@ -33,8 +34,10 @@ class Resource:
     the services.
     """
     postponed: tuple[str, ...] = ()
-    """The services for which a change of this resource can wait until their next restart. A revert does restart
-    them.
+    """The services that are not restarted when this resource changes, because the change can wait for their next
+    restart.
+
+    Reverting the resource does restart them.
     """
 
     def list_notified(self, *, revert: bool) -> tuple[str, ...]:
@@ -49,10 +52,12 @@ class Resource:
 
 @frozen(kw_only=True)
 class Directory(Resource):
-    """A directory. Existing content stays, and a revert removes it only if mesosctl created it and it is empty.
+    """A directory. Its existing content is left alone.
 
-    A directory for a service's data or logs also sets `service`, `key` and `entries`. If such a directory existed
-    before and contains other things too, it keeps its mode and owner.
+    A revert removes the directory only if mesosctl created it and it is empty.
+
+    A directory for a service's data or logs also sets `service`, `key` and `entries`. Such a directory may already
+    exist, and contain files that the service did not write. In that case its mode and owner are not changed.
     """
 
     path: str
@@ -77,9 +82,9 @@ class Directory(Resource):
 
 @frozen(kw_only=True)
 class File(Resource):
-    """A whole file. If it replaces another, the original is kept, and a revert restores it.
+    """A whole file. If a file already exists at the path, the host keeps a backup, which a revert restores.
 
-    Missing parent directories are created with mode 0755, for root.
+    Missing parent directories are created with mode 0755, and belong to root.
     """
 
     path: str
@@ -88,7 +93,7 @@ class File(Resource):
     owner: str = "root"
     group: str = "root"
     secret: bool = False
-    """Whether it holds keys or passwords. If so, the host never sends its old content, and no line of it is shown."""
+    """Whether the file holds keys or passwords. If so, the host never sends the old content, and no diff is shown."""
 
     @property
     def id(self) -> str:
@@ -97,7 +102,7 @@ class File(Resource):
 
 @frozen(kw_only=True)
 class FileReverted(Resource):
-    """A file that is no longer declared. Its former content is restored, or it is removed."""
+    """A file that mesosctl no longer manages. The original is restored, or the file is removed if there was none."""
 
     path: str
 
@@ -108,11 +113,14 @@ class FileReverted(Resource):
 
 @frozen(kw_only=True)
 class Block(Resource):
-    """Lines of our own, between marker lines, at the end of a file that others write too.
+    """Lines of our own, between marker lines, at the end of a file that other programs or people edit too.
 
     An empty `content` removes the block. The marker lines begin with `comment`, and `name` tells several blocks of one
-    file apart. `mode`, `owner` and `group` apply only if the file has to be created. There is one exception: if `mode`
-    gives group and others no access, they also lose their access to an existing file, as long as the block is in it.
+    file apart.
+
+    `mode`, `owner` and `group` apply only if the file has to be created. The exception is a private `mode`, such as
+    0600. In that case an existing file also loses its permissions for group and others, for as long as it contains the
+    block.
     """
 
     path: str
@@ -132,9 +140,10 @@ class Block(Resource):
 
 @frozen(kw_only=True)
 class SettingLine(Resource):
-    """One `KEY=value` line of a file that others write too; the first such line is changed, or one is appended.
+    """One `KEY=value` line in a file that other programs or people edit too.
 
-    Nothing happens where the file does not exist.
+    The first line with this key is changed. If there is none, a line is appended. If the file does not exist, nothing
+    happens.
     """
 
     path: str
@@ -181,13 +190,20 @@ class Packages(Resource):
     manager: str
     """`apt`, `dnf` or `yum`."""
     proxy: tuple[tuple[str, str], ...] = ()
-    """The proxy variables for the package manager, which does not read profile.d."""
+    """The HTTP proxy's environment variables. They are passed explicitly, since the package manager ignores
+    profile.d.
+    """
     may_remove: tuple[str, ...] = ()
-    """The packages that may be removed in order to install these. An installation that would remove any other fails."""
+    """The packages that may be removed to make way for `names`. The installation fails if it would remove any other."""
     local_source: str = ""
-    """A folder on the host with a package source to be used instead of the host's own."""
+    """A folder on the host that holds a package repository. It is used instead of the host's configured
+    repositories.
+    """
     may_go_early: bool = False
-    """Whether these packages need none of the resources before them, and so may be installed with earlier packages."""
+    """Whether these packages may be installed ahead of their turn, in one transaction with earlier packages.
+
+    Set this only if they depend on none of the resources before them.
+    """
 
     @property
     def id(self) -> str:
@@ -198,7 +214,7 @@ class Packages(Resource):
 class PackageVersions(Resource):
     """Exact versions of OS packages that are installed already. They are upgraded or downgraded as needed.
 
-    It fails rather than change any other package.
+    The resource fails if that would change any other package.
     """
 
     versions: tuple[tuple[str, str], ...]
@@ -250,45 +266,47 @@ class Archive(Resource):
 class Service(Resource):
     """A service that runs now and after a reboot.
 
-    It is restarted if a resource that notifies it has changed since its process was started, also if an earlier,
-    interrupted run made the change. `ready` is a sh command that succeeds once the service is ready. It is tried up to
-    four times a second for `ready_timeout` seconds after a start.
+    The service is restarted if a resource that lists it in `notify` has changed since the service was started. That
+    includes changes by an earlier, interrupted run of mesosctl.
     """
 
     name: str
     manager: str = "systemd"
     """`systemd`, or `script` for /etc/init.d/NAME with start, stop, restart and status."""
     ready: str = ""
+    """A sh command that succeeds once the service is ready. After a start, it is tried up to four times a second."""
     ready_timeout: int = 60
-    """Seconds."""
+    """How many seconds the service may take to become ready."""
     only_if_installed: bool = False
     """Whether the service belongs to other software, and only reads files that mesosctl changes.
 
-    Such a service is restarted if it runs, but never started, enabled, stopped or disabled.
+    This file calls that a "foreign" service. It is restarted if it runs, but never started, enabled, stopped or
+    disabled.
     """
     ends_tasks: bool = False
-    """Whether a restart kills Mesos tasks. If so, hosts restart it one at a time, and wait for the apps in between."""
+    """Whether a restart kills Mesos tasks. If so, it happens on one host at a time, and the apps recover in between."""
     start: bool = True
-    """If False, a stopped service is enabled but not started. A running one is still restarted.
+    """If False, a stopped service is enabled but not started. A running service is still restarted after a change.
 
-    If the service was not ready before that restart, it only has to stay up afterwards. It also has to become ready if
-    `needs` reports that nothing keeps it from doing so.
+    Such a running service may not have been ready before the restart. Then it only has to stay up afterwards, and need
+    not become ready. But if the command `needs` is set and prints nothing, the service must become ready.
     """
     restart: bool = True
     """If False, the unit files are reloaded, but a running process is left alone."""
     needs: str = ""
-    """A sh command that prints `CAUSE MESSAGE` if the service cannot become ready until other services are.
+    """A sh command that checks the other services on which this service depends.
 
-    It prints nothing otherwise. If it exits with 75, the others are still starting, and the wait continues until
-    `ready_timeout`.
+    While their absence keeps this service from becoming ready, the command prints a failure's id and a message, as
+    `CAUSE MESSAGE`. The wait for `ready` is then given up early. If the other services are only still starting, the
+    command exits with 75, and the wait continues until `ready_timeout`.
     """
     log: str = ""
     """Path of the service's log file. Its last lines are shown if the service does not become ready."""
     port: int = 0
-    """The port of a server that this service may replace.
+    """The port on which the service listens, if the service may replace a server that mesosctl did not start.
 
-    A server that listens on this port, but was started by hand or by another unit, counts as the running service. If a
-    restart is due, that server is stopped and this service is started.
+    A server that was started by hand or by another unit may already listen on this port. That server counts as the
+    running service. When a restart is due, that server is stopped and this service is started.
     """
     member: str = ""
     """For a service with a quorum, such as ZooKeeper: a sh command that prints this member's state.
@@ -320,10 +338,11 @@ class ServiceRemoved(Resource):
 
 @frozen(kw_only=True)
 class Command(Resource):
-    """A state that only a command can check and reach. The three texts are POSIX sh.
+    """A desired state that shell commands check and bring about. The commands are POSIX sh.
 
-    `check` succeeds if the host has the state; `apply` brings it about; `revert` (may be empty) undoes it. A line
-    `note: …` that `check` prints is shown to the operator, e.g. that a reboot is required.
+    `check` succeeds if the host is in the desired state. Otherwise `apply` is run. `revert` undoes the change, and may
+    be empty. If `check` prints a line `note: …`, the line is shown to the operator, for example to say that a reboot is
+    required.
     """
 
     name: str
@@ -331,7 +350,7 @@ class Command(Resource):
     apply: str
     revert: str = ""
     revert_if: str = ""
-    """A command that succeeds if there is something to undo, for cases in which `check` cannot tell that."""
+    """A command that succeeds if there is something for `revert` to undo. If this is empty, `check` is used."""
 
     @property
     def id(self) -> str:
@@ -343,30 +362,31 @@ class SentFile:
     """A file that is sent to a host."""
 
     path: str
-    """Its path in the folder for uploads."""
+    """The file's path, relative to the host's folder for uploads."""
     size: int
     open: Callable[[], BinaryIO]
 
 
 @frozen(kw_only=True)
 class Delivery(Command):
-    """A command that needs files from this machine. They are uploaded first, unless the host has them already."""
+    """A command that needs files from the machine that runs mesosctl. Any that the host lacks are uploaded first."""
 
     files: tuple[SentFile, ...]
 
 
 @frozen(kw_only=True)
 class AroundRestart(Command):
-    """A command that prepares the restart of a service of other software, such as Docker, or cleans up after it.
+    """A command that prepares the restart of a foreign service, such as Docker, or cleans up after the restart.
 
-    `mesosctl.engine.stage` applies the command together with that service, while the hosts restart the service one
-    after another. The command is also applied in a revert, because undoing a setting restarts the service too.
+    The hosts restart such a service one after another. `mesosctl.engine.stage` applies this command on a host when it
+    is that host's turn. The command is also applied during a revert, because undoing a setting restarts the service
+    too.
     """
 
 
 @frozen(kw_only=True)
 class Obstacle(AroundRestart):
-    """A check that the restart of such a service would do no harm.
+    """A check that restarting a foreign service would do no harm.
 
     If the check fails, the host is skipped, and `name` is shown as the reason.
     """

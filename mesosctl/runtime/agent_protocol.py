@@ -1,20 +1,23 @@
-"""The messages between mesosctl's Mesos master and its agents. As in Apache Mesos, clients never see them.
+"""The internal messages between mesosctl's Mesos master and its agents. Frameworks and other clients never see them.
 
 An agent POSTs to `/internal/agent` on the leading master. The request body is a RecordIO stream of `FromAgent` messages
 in JSON, and begins with `Register`. The response is a stream of `ToAgent` messages. Both streams stay open as long as
-the agent is connected, so all its messages share one connection and one request.
+the agent is connected, so all messages share one connection and one request.
 
-The master does not consider an agent lost just because the connection breaks. It does so when pings stay unanswered for
-`agent_ping_timeout` times `max_agent_ping_timeouts`, and it may do so when the agent's host stops responding
-(`master/host_watch.py`).
+A broken connection alone does not make the master consider an agent lost. An agent is lost when pings stay unanswered
+for `agent_ping_timeout` times `max_agent_ping_timeouts`. The master may also give up on an agent whose host stops
+responding (`master/host_watch.py`).
 
-Masters and agents of neighbouring releases must work together. Unknown fields are ignored, so a field with a default
-may be added at any time. Any other change (a new message, enum value or meaning) needs version 2 of the protocol, and
-may only be sent to programs that support it. To negotiate a version, an agent sends the newest and the oldest that it
-supports in the fields `protocol` and `oldest_protocol` of `Register`. The master answers with the version to use in the
-field `protocol` of `Registered`. A program that omits these fields supports version 1, which is the only one so far.
+During an upgrade, masters and agents of consecutive mesosctl releases must work together. Unknown fields are ignored,
+so a field with a default may be added at any time. Any other change (a new message, enum value or meaning) needs a
+version 2 of the protocol, and may only be sent to programs that support version 2.
 
-The names on the wire are those given in `tag` and `field`, so classes and attributes may be renamed.
+So far there is only version 1, so the messages below have no version fields. Three field names are reserved for later
+versions. In `Register`, an agent will send the newest version that it supports as `protocol`, and the oldest as
+`oldest_protocol`. In `Registered`, the master will send the version to use as `protocol`. A missing field means version
+1.
+
+The names on the wire are the ones given in `tag` and `field`, so classes and attributes may be renamed.
 """
 
 from __future__ import annotations
@@ -45,7 +48,7 @@ TERMINAL = frozenset(
 
 
 class IncompatibleError(Exception):
-    """An agent does not support version 1 of this protocol any more."""
+    """Raised for an agent that is too new for this master: it no longer supports version 1 of the protocol."""
 
 
 class Message(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -69,19 +72,18 @@ class RunningExecutor(msgspec.Struct, frozen=True, omit_defaults=True):
 class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
     """Resources that an agent asks the master not to offer for now.
 
-    Masters of earlier releases ignore this and offer them anyway. Tasks that use them then fail.
+    Masters of older mesosctl releases ignore this request. They offer the resources anyway, and tasks that use them
+    fail.
     """
 
     disks: frozenset[str] = field(name="disks", default=frozenset())
     """The roots of MOUNT disks that still hold data which is waiting to be deleted."""
     ports: frozenset[int] = field(name="ports", default=frozenset())
-    """Ports on which some program listens although they were not allocated to it."""
+    """Ports that no task has been given, but on which some program listens anyway."""
     everything: bool = field(name="everything", default=False)
     """The host is shutting down, so none of its resources should be offered."""
     containers: bool = field(name="containers", default=False)
-    """The Docker engine is down. No resource is withheld for this reason, but the offers report it
-    (`docker_down.py`).
-    """
+    """The Docker engine is down. The master still offers all resources, but marks the offers (see `docker_down.py`)."""
 
 
 class Register(Message, frozen=True, tag="Register"):
@@ -103,20 +105,20 @@ class Register(Message, frozen=True, tag="Register"):
     The pair increases with each registration, so it shows which of two registrations is the newer.
     """
     delegation_key: str | None = field(name="delegation_key", default=None)
-    """The key that signs the requests which the master forwards to this agent (`http/delegation.py`).
+    """The key with which the master signs the HTTP requests that it forwards to this agent (`http/delegation.py`).
 
     The key is never written to disk.
     """
     withheld: Withheld = field(name="withheld", default=Withheld())
     was_registered: bool = field(name="was_registered", default=False)
-    """Whether this agent process has been registered before.
+    """Whether this agent process has registered with a master before. False means that the agent has just started.
 
-    If that is false for most agents, the master concludes that the whole cluster is starting.
+    If most agents have just started, the master concludes that the whole cluster is starting.
     """
 
 
 class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):
-    """A new status of a task. If `status.uuid` is set, the agent repeats it until it is acknowledged."""
+    """A new status of a task. If `status.uuid` is set, the agent resends the update until it is acknowledged."""
 
     framework_id: FrameworkID = field(name="framework_id")
     status: TaskStatus = field(name="status")
@@ -147,7 +149,7 @@ class History(Message, frozen=True, tag="History"):
     tasks: tuple[RunningTask, ...] = field(name="tasks", default=())
     """Tasks whose terminal status has been acknowledged."""
     over: tuple[FrameworkInfo, ...] = field(name="over", default=())
-    """The frameworks that a master has shut down."""
+    """The frameworks that are over: a master has told the agent to shut them down."""
 
 
 class Pong(Message, frozen=True, tag="Pong"):
@@ -161,14 +163,14 @@ class Unregister(Message, frozen=True, tag="Unregister"):
 
 
 class Registered(Message, frozen=True, tag="Registered"):
-    """The agent is admitted with this id. This is sent once the admission is stored in the master's registry."""
+    """The master accepts the agent under this id. It sends this message after storing the agent in its registry."""
 
     agent_id: AgentID = field(name="agent_id")
     master: MasterInfo = field(name="master")
     ping_seconds: float = field(name="ping_seconds")
-    """The interval of pings. An agent that gets none for five times as long reconnects."""
+    """The seconds between two pings. An agent reconnects if it gets no ping for five such intervals."""
     cluster_size: int | None = field(name="cluster_size", default=None)
-    """How many agents would register at once after a change of leader.
+    """The number of agents, all of which would register at once after a change of the leading master.
 
     Masters before mesosctl 0.4 do not send this field.
     """
@@ -194,8 +196,9 @@ class RunTasks(Message, frozen=True, tag="RunTasks"):
     """None means that each task gets its own command executor."""
     group: bool = field(name="group", default=False)
     launches_executor: bool = field(name="launches_executor", default=True)
-    """Whether this message starts the executor. If so, the master counts the executor's resources as used until it gets
-    an ExecutorExited.
+    """Whether this message starts the executor.
+
+    If so, the master counts the executor's resources as used until the agent sends `ExecutorExited`.
     """
 
 
@@ -235,7 +238,7 @@ class UpdateFramework(Message, frozen=True, tag="UpdateFramework"):
 
 
 class Checkpoint(Message, frozen=True, tag="Checkpoint"):
-    """Replace the agent's dynamic reservations and persistent volumes by these, and store them on disk."""
+    """Replace the agent's dynamic reservations and persistent volumes by `resources`, and store them on disk."""
 
     resources: tuple[Resource, ...] = field(name="resources")
 
@@ -257,7 +260,7 @@ ToAgent = (
 
 
 class Versions(msgspec.Struct, frozen=True):
-    """The fields of `Register` that can be read in every version."""
+    """The only field of `Register` that a master must be able to read, whatever the agent's version of the protocol."""
 
     oldest_protocol: int = field(name="oldest_protocol", default=1)
 

@@ -15,8 +15,8 @@ def write_atomically(
 
     `mode`: the exact permissions of the file. By default the umask decides.
     `sync`: flush the file and its folder to disk. Otherwise a crash of the host may leave an empty file or the old one.
-    `temporary`: the path of the temporary file, by default `.NAME.new`. A crash can leave that file behind, so
-    mesosctl's checks of a data directory expect this name.
+    `temporary`: the path of the temporary file, by default `.NAME.new`. A crash can leave that file behind. When
+    mesosctl searches a data directory for foreign files, it recognizes such a leftover by this name.
     """
     temporary = temporary or path.with_name(f".{path.name}.new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o666 if mode is None else mode)

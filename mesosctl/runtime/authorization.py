@@ -1,12 +1,15 @@
-"""Decides what a caller may do on a master or an agent.
+"""Decides what a caller of the HTTP API may do on a master or an agent.
 
-Two things restrict a caller, and `Permit` combines them. One is the kind of its login, such as `admin`, `deploy` or
-`read` (see `rights.py`). The other is the access control lists (ACLs) in the flag `acls`, which this module parses.
-They work like those of Apache Mesos' local authorizer (docs/authorization.md in Mesos).
+Two things restrict a caller, and `Permit` combines them. The first is the kind of the caller's login (its account),
+such as `admin`, `deploy` or `read`; see `rights.py`. The second is the access control lists (ACLs) in the flag `acls`,
+which this module parses. ACLs work as in Apache Mesos' local authorizer (docs/authorization.md in Mesos).
 
-The flag has a list of rules for each action. A rule names principals (the callers) and objects, such as `roles` or
-`users`. The first rule that matches both the principal and the object decides. It allows the action, unless one of its
-two sides is NONE. If no rule matches, the setting `permissive` decides. The role `a/%` stands for all roles below `a`.
+The flag has a list of rules for each action. A rule has two sides: the principals (the callers), and the objects of the
+action, such as `roles` or `users`. Each side is a list of values, or has the type ANY or NONE. Both types match every
+value. In a list, the role `a/%` stands for all roles below `a`.
+
+The first rule that matches both the principal and the object decides. That rule forbids the action if one of its sides
+is NONE, and allows the action otherwise. If no rule matches, the setting `permissive` decides.
 """
 
 from __future__ import annotations
@@ -154,7 +157,9 @@ class Permit(msgspec.Struct, frozen=True):
         return principal, self.is_limited
 
     def may_deploy(self, app_id: str | None) -> bool:
-        """Check whether the caller has a `deploy` login that covers this app or pod of Marathon."""
+        """Check whether the caller has a login of the kind `deploy`, and may change this Marathon app or pod with
+        it.
+        """
         return self.login is not None and self.login.kind == "deploy" and bool(app_id and self.login.covers(app_id))
 
     def require_call(self, call: str) -> None:
@@ -172,7 +177,7 @@ class Permit(msgspec.Struct, frozen=True):
         return self.acls is None or self.acls.allows(action, self.principal, value)
 
     def require(self, action: str, values: Iterable[str | None] = (None,)) -> None:
-        """Raise Refusal (403) unless the action is allowed on all these values."""
+        """Raise Refusal (403) unless the ACLs allow the action on each object in `values`."""
         if not all(self.allows(action, value) for value in values):
             raise Refusal(403, "403 Forbidden.")
 

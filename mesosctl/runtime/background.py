@@ -1,15 +1,15 @@
-"""Starts the background tasks of our servers, and decides what happens when one of them dies.
+"""Starts the background tasks of our servers, and decides what happens when such a task dies.
 
-If a task that nobody awaits raises an exception, asyncio does not report it, so the server would look healthy while a
-part of it is gone. Choose one of these functions instead of `asyncio.create_task`:
+asyncio does not report an exception in a task that nobody awaits. The server would look healthy, although a part of it
+has stopped. So choose one of these functions instead of `asyncio.create_task`:
 
-    function              for                                                  after an exception
-    keep_running          a loop, or anything else that can begin again        it is logged and restarted
+    function              use it for                                           after an exception
+    keep_running          a loop, or anything else that can begin again        it is logged; the work is restarted
     start_essential       a step without which the server cannot go on         the server exits; systemd restarts it
     run_until_one_ends    the main parts of a server                           the caller gets the exception
-    start_one_off         the work for one request, connection or container    it is logged; the next one is unaffected
+    start_one_off         the work for one request, connection or container    it is logged; nothing else happens
 
-`tests/unit/test_background_tasks.py` fails if a server starts a task in another way and never reads its result.
+`tests/unit/test_background_tasks.py` fails if a server starts a task in another way and never reads the task's result.
 """
 
 from __future__ import annotations
@@ -29,9 +29,7 @@ FIRST_PAUSE_SECONDS = 1.0
 LONGEST_PAUSE_SECONDS = 60.0
 
 _running: set[asyncio.Task[None]] = set()
-"""References to the running tasks. The event loop holds only weak ones, so a task could otherwise be garbage-collected
-before it has finished.
-"""
+"""Keeps the running tasks from being garbage-collected. The event loop holds only weak references to them."""
 
 
 def keep_running(work: Callable[[], Awaitable[object]]) -> asyncio.Task[None]:
@@ -45,13 +43,16 @@ def start_essential(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
 
 
 def start_one_off(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-    """Run `work` in the background, and log it if it fails. Nothing else may depend on its success."""
+    """Run `work` in the background, and only log an exception. Use this only if nothing depends on the work's
+    success.
+    """
     return _start(work, _name_of(work), _log_failure)
 
 
 async def run_until_one_ends(parts: Iterable[Coroutine[Any, Any, object]]) -> None:
-    """Run all parts until one of them ends, and then cancel the others. If that part has failed, raise its
-    exception.
+    """Run all parts until the first one ends, and then cancel the others.
+
+    If the part that ended has failed, raise its exception.
     """
     tasks = [asyncio.create_task(part) for part in parts]
     try:
@@ -68,7 +69,8 @@ async def run_until_one_ends(parts: Iterable[Coroutine[Any, Any, object]]) -> No
 def skip_on_failure(logger: logging.Logger, action: str) -> Iterator[None]:
     """Log any exception of the block as "Cannot ACTION", and continue after the block.
 
-    Put this around each item of a loop. Restarting the loop would not help, because it would meet the same item again.
+    Use this in a loop, around the work for each item. Otherwise one bad item would end the loop, and a restarted loop
+    would fail on the same item again.
     """
     try:
         yield

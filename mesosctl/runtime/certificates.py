@@ -1,8 +1,8 @@
 """Postpones loading the system's CA certificates until a connection needs them, so that servers start faster.
 
 aiohttp creates two TLS contexts when it is imported, and reads all of the system's certificates for each. That takes a
-sixth of the CPU time that a server needs to start, and most servers never use these contexts. So `imports.py` wraps the
-imports in `defer_loading_certificates`.
+sixth of the CPU time that a server needs to start, and most servers never use these contexts. So a server imports its
+modules inside a `with defer_loading_certificates()` block (see `imports.py`).
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from typing import Any, Protocol, cast
 class _LazyContext(ssl.SSLContext):
     """A TLS context that loads the system's certificates on first use, and then becomes a plain `ssl.SSLContext`.
 
-    The methods seem to call themselves. But `_load_certificates` changes the object's class, so they call the base
-    class.
+    The methods below look recursive, but are not. `_load_certificates` changes the object's class, so the second call
+    reaches the method of `ssl.SSLContext`.
     """
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
@@ -43,7 +43,10 @@ def _load_certificates(context: ssl.SSLContext) -> None:
 
 
 def _make_lazy(context: ssl.SSLContext) -> None:
-    """Turn a context into a lazy one. This replaces `set_default_verify_paths`, which would load the certificates."""
+    """Turn a context into a `_LazyContext`.
+
+    This function temporarily replaces the method `set_default_verify_paths`, which would load the certificates at once.
+    """
     context.__class__ = _LazyContext
 
 
@@ -55,4 +58,5 @@ def defer_loading_certificates() -> Iterator[None]:
     try:
         yield
     finally:
-        del context_class.set_default_verify_paths  # the attribute of the base class is visible again
+        # `ssl.SSLContext` inherits the real method from its base class, so deleting the replacement restores it.
+        del context_class.set_default_verify_paths

@@ -67,8 +67,8 @@ class LoopClock:
     def next_turn(self, callback: Callable[[], None]) -> None:
         """Queue `callback` to run in a later iteration of the event loop.
 
-        Each iteration runs only one queued callback, however many are waiting. Serving a request takes several
-        iterations, and the request would otherwise have to wait for all the callbacks in each iteration.
+        Each iteration runs only one queued callback, however many are waiting. This keeps HTTP requests fast. Serving a
+        request takes several iterations, and each of them would be slow if it ran all queued callbacks.
         """
         self._turns.append(callback)
         if len(self._turns) == 1:
@@ -99,7 +99,11 @@ def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -
 
 
 class Turns:
-    """Lets other tasks run now and then, in a coroutine that has so much to do that it would never have to wait."""
+    """Keeps a busy coroutine from blocking the event loop.
+
+    A coroutine whose input is always ready never really waits, so no other task would run. Such a coroutine should
+    await `give_way` regularly.
+    """
 
     def __init__(self) -> None:
         self._end = time.monotonic() + TURN_SECONDS

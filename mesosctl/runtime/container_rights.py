@@ -1,16 +1,18 @@
-"""Rules for whether a Docker container is safe to entrust to a `deploy` login.
+"""Rules that keep an account of the kind `deploy` from becoming root on a host by way of a Docker container.
 
-A `deploy` login is an account of the cluster's APIs that may run apps, but must not become root on a host. Marathon
-applies the rules before it runs a container for such an account, and an agent applies them before it lets the account
-enter a container.
+A `deploy` account may run apps through the cluster's APIs, but is not trusted with the hosts. Marathon applies these
+rules before it runs a container for such an account. An agent applies them before it lets the account enter a
+container.
 
-Root inside a container is harmless only if the container shares nothing with the host except its own sandbox. With the
-host's network, a persistent volume or fetched files, root could leave a setuid program or a device where a task on the
-host can reach it. Files that hold secrets are read-only, so they do not count as shared.
+It is harmless to be root inside a container only if the container shares nothing with the host except its own sandbox.
+The host's network, a persistent volume and fetched files all count as shared. Through them, root could leave a setuid
+program or a device where a task on the host can reach it. Files that hold secrets are read-only, so they do not count
+as shared.
 
-To spare the author of an app these considerations, Marathon marks an app that has a volume as "never root". The tasks
-of such an app name a harmless account of the host as their user, and carry a Docker label with the user that the app
-would prefer. The agent, which can inspect the image, switches to the preferred user if that is safe.
+Authors of apps should not have to think about this. So Marathon marks an app that has a volume as "never root". Each
+task of such an app is set to run as a harmless account of the host. A Docker label on the task names the "preferred
+user": the app's own `user`, or else the default user of its image. The agent inspects the image, and runs the container
+as the preferred user if that is safe.
 """
 
 from __future__ import annotations
@@ -22,8 +24,7 @@ Parameter = tuple[str, str]
 """An option of `docker run`, as a key and a value."""
 
 STAY_UNPRIVILEGED: Parameter = ("security-opt", "no-new-privileges")
-"""If a container has this option and an unprivileged user, none of its processes can become root, whatever the image.
-"""
+"""The option that keeps a container with an unprivileged user from becoming root, whatever its image contains."""
 _PREFERRED_USER_PREFIX = "mesosctl.user="
 _HARMLESS_KEYS = frozenset({"cap-drop", "hostname", "init", "label", "read-only", "shm-size", "stop-signal", "workdir"})
 
@@ -39,7 +40,7 @@ def is_root_inside(has_unprivileged_user: bool, parameters: Iterable[Parameter])
 
 
 def stays_in_sandbox(host_path: str) -> bool:
-    """Check that the source of a mount is in the task's sandbox, or in one of its persistent volumes."""
+    """Check that the source of a mount is in the task's sandbox. The task's persistent volumes appear there too."""
     path = PurePosixPath(host_path)
     return not path.is_absolute() and ".." not in path.parts
 

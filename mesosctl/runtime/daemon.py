@@ -1,7 +1,7 @@
 """The main function that mesos-master, mesos-agent and marathon share.
 
-Each of these programs describes itself with a `Daemon`. `main` parses its flags, sets up logging, runs it, and turns
-the exceptions that it expects into a message and an exit status.
+Each of these programs describes itself with a `Daemon`. `main` parses the program's flags, sets up logging, and runs
+the program. An expected exception becomes a message and an exit status.
 """
 
 from __future__ import annotations
@@ -52,9 +52,11 @@ class Daemon(msgspec.Struct, Generic[F], frozen=True):
     name: str
     flags: type[F]
     run: Callable[[F], Coroutine[Any, Any, None]]
-    """Runs until a signal ends the program."""
+    """The program itself. It gets the parsed flags, and runs until a signal ends it."""
     failures: tuple[Failure, ...]
-    """The expected failures, of which the first match is used. Any other exception is a bug, and ends in a traceback.
+    """The expected failures. The first one that matches an exception is used.
+
+    Any other exception is a bug, and ends in a traceback.
     """
     bad_flags_status: int = 1
     """The exit status if the flags cannot be parsed."""
@@ -91,7 +93,7 @@ def main(daemon: Daemon[F]) -> None:
 
 
 async def _run(daemon: Daemon[F], flags: F) -> None:
-    """Run the daemon, and afterwards reduce errors in leftover callbacks to a warning.
+    """Run the daemon. After it has ended, log errors in leftover asyncio callbacks only as warnings.
 
     Such errors are expected, because a callback may still be due after the program has closed its files and
     connections.
@@ -160,14 +162,14 @@ class ServerLog(RotatingFileHandler):
 class PrintableFormatter(logging.Formatter):
     """Formats log lines with control characters escaped, and with the credentials in URLs hidden.
 
-    Messages quote text from tasks and clients. That text must not be able to control a terminal, or to forge a line
-    such as an audit line.
+    Log messages quote text from tasks and clients. That text must not be able to control a terminal, or to forge a log
+    line.
     """
 
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
-        # The logger "access" writes the audit lines. They are JSON, which hiding could break, and they contain none of
-        # the URLs that the server itself was configured with.
+        # The logger "access" writes the audit lines, which are JSON. Hiding credentials could break that JSON. It is
+        # also unnecessary, because those lines contain no URLs from the server's own configuration.
         if record.name != "access":
             text = without_url_credentials(text)
 
