@@ -29,18 +29,18 @@ KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: 
 """What a newly created resource of each type is called in `HostEffect.adds`."""
 
 
-def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
+def parse_effects(resource: Resource, message: str) -> tuple[HostEffect, ...]:
     """Return the effects that `message`, the host's report about this resource, describes.
 
     An unknown message becomes a single effect, which has the general verb CHANGE and quotes the message's first line.
     """
-    if not words:
+    if not message:
         return ()
 
     # Bare verbs, such as "create" or "start and enable".
-    clauses = words.split(" and ")
-    if words in (Verb.CREATE, Verb.ADD):
-        return (HostEffect(Verb(words), _describe_target(resource), adds=KINDS.get(type(resource), "")),)
+    clauses = message.split(" and ")
+    if message in (Verb.CREATE, Verb.ADD):
+        return (HostEffect(Verb(message), _describe_target(resource), adds=KINDS.get(type(resource), "")),)
     if VERBS.issuperset(clauses):
         # Only the last verb gets the target, so that the effects read like "start and enable NAME".
         return (
@@ -49,17 +49,18 @@ def parse_effects(resource: Resource, words: str) -> tuple[HostEffect, ...]:
         )
 
     # Verbs with package names, such as "install a b".
-    parts = [clause.partition(" ") for clause in clauses]
-    if isinstance(resource, Packages) and all(verb in VERBS for verb, _, _ in parts):
+    split_clauses = [clause.partition(" ") for clause in clauses]
+    if isinstance(resource, Packages) and all(verb in VERBS for verb, _, _ in split_clauses):
         return tuple(
-            HostEffect(Verb(verb), names, adds="package" if verb == Verb.INSTALL else "") for verb, _, names in parts
+            HostEffect(Verb(verb), names, adds="package" if verb == Verb.INSTALL else "")
+            for verb, _, names in split_clauses
         )
 
-    if isinstance(resource, Link) and words == f"link to {resource.target}":
+    if isinstance(resource, Link) and message == f"link to {resource.target}":
         return (HostEffect(Verb.LINK, f"{resource.path} to {resource.target}"),)
-    if words == "put the original back":
+    if message == "put the original back":
         return (HostEffect(Verb.RESTORE, f"the original {_describe_target(resource)}"),)
-    return (HostEffect(Verb.CHANGE, f"{resource.id}: {words.splitlines()[0]}"),)
+    return (HostEffect(Verb.CHANGE, f"{resource.id}: {message.splitlines()[0]}"),)
 
 
 def _describe_target(resource: Resource) -> str:

@@ -379,8 +379,8 @@ def _hide_old_content(item: Resource, step: str) -> str:
     A file or block normally prints its old content, for a diff. That must not happen if the content is secret. It is
     also pointless for a `FileReverted`, which gets no diff.
     """
-    hush = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
-    return f"hush=1\n{step}hush=\n" if hush else step
+    is_hidden = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
+    return f"hush=1\n{step}hush=\n" if is_hidden else step
 
 
 def _compile_directory(item: Directory, index: int) -> str:
