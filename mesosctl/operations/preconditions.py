@@ -1,7 +1,7 @@
-"""The conditions that operations require of a cluster before they make a plan.
+"""The conditions that a cluster must satisfy before an operation (one command's change to the cluster) is planned.
 
-A precondition examines the facts that were gathered from the hosts, and raises MesosctlError if the cluster does not
-satisfy it. Each public function here either is a precondition, or returns one for its arguments.
+A precondition is a function that examines what the hosts have reported about themselves, and raises MesosctlError if
+the cluster does not satisfy the condition. Each public function here either is a precondition or builds one.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ LOST_HOST_ADVICE = (
 
 
 def require_all_hosts_selected(why: str) -> Precondition:
-    """Return a precondition that refuses `--limit`, with `why` as its message."""
+    """Return a precondition that raises RefusedError, with the message `why`, if `--limit` excludes any host."""
 
     def check(context: ClusterReader) -> None:
         if not context.is_whole:
@@ -37,7 +37,10 @@ def require_all_hosts_selected(why: str) -> Precondition:
 
 
 def require_reachable(*roles: Role) -> Precondition:
-    """Return the precondition that all hosts with one of these roles answer. Without roles, all hosts must."""
+    """Return the precondition that every host with one of these roles is reachable.
+
+    If no roles are given, every host of the cluster must be reachable.
+    """
 
     def check(context: ClusterReader) -> None:
         hosts = [host for host in context.cluster.hosts if not roles or host.roles & set(roles)]
@@ -53,9 +56,9 @@ def require_reachable(*roles: Role) -> Precondition:
 
 
 def require_spare_voter(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper or another service with a quorum would lose it while one member restarts.
+    """Raise RefusedError if restarting one more member would cost a service, such as ZooKeeper, its quorum.
 
-    A "voter" is a host that runs such a service.
+    That happens when other members are already unreachable. A "voter" is a host that runs such a service.
     """
     quorum_roles = {stage.quorum_role for stage in STAGES}
     refusals = []
@@ -74,9 +77,10 @@ def require_spare_voter(context: ClusterReader) -> None:
 
 
 def require_quorum_without(leaving: str) -> Precondition:
-    """Return the precondition that a majority of the ZooKeeper servers other than `leaving` answer.
+    """Return the precondition that ZooKeeper still has a reachable majority without the host `leaving`.
 
-    Without that majority, the servers cannot agree on any change.
+    Without a majority, the remaining servers cannot agree on any change. The precondition also passes if none of the
+    remaining servers is reachable.
     """
 
     def check(context: ClusterReader) -> None:
@@ -91,16 +95,16 @@ def require_quorum_without(leaving: str) -> Precondition:
 
 
 def require_intact_data(context: ClusterReader) -> None:
-    """Raise RefusedError if Marathon's tasks are running but ZooKeeper has lost its data.
+    """Raise RefusedError if ZooKeeper has lost its data while Marathon's tasks are still running.
 
-    The operator can override this with `--accept`.
+    The operator can override this refusal with `--accept`.
     """
     if loss := disasters.detect_lost_data(context.cluster, context.facts):
         refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
 def require_no_disaster(context: ClusterReader) -> None:
-    """Raise RefusedError if ZooKeeper has lost its data or its quorum, so that no service could become ready."""
+    """Raise RefusedError if ZooKeeper has lost its data or its quorum. No service could become ready in that state."""
     diagnosed = disasters.diagnose(context.cluster, context.facts, context.unreachable)
     refuse(diagnosed)
 

@@ -1,10 +1,10 @@
-"""Completes the description of a cluster with what one run over its hosts needs in order to install it.
+"""Adds the SSH keys, secrets and software to a `Cluster` just before the cluster is installed on its hosts.
 
-This module adds keys and software, and holds back changes that must be made in phases. It is called after the safety
-checks, because it may generate keys and download software. Operations and the Ansible roles both use it.
+This module also holds back changes that must be made in phases, such as switching ZooKeeper to TLS. It may generate
+keys and download software, so it is called only after the safety checks have passed. Both mesosctl's commands and its
+Ansible roles use this module.
 
-"Facts" are what a host has reported about itself. The "vault" holds the certificates and passwords of a cluster with
-`secure: true`. The "secret keys" are those with which Marathon encrypts the secrets of apps.
+A "run" is one pass over some or all hosts. "Facts" are what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -29,12 +29,13 @@ def prepare_cluster_for_run(
 ) -> Cluster:
     """Return the cluster with the keys and the software that are needed to install these components.
 
-    `survey` has the cluster and the hosts' facts as the safety checks saw them, and those checks must have passed. Its
-    `facts` are those of the run's hosts, and `all_facts` also has those of the servers outside the run.
+    `survey` has the cluster and the facts that have passed the safety checks. `survey.facts` covers the hosts of the
+    run. `survey.all_facts` also covers the other hosts that run ZooKeeper, a master or Marathon.
 
-    With `store`, whatever is generated is saved on this machine before any host gets it, so that an interrupted run
-    loses no secret. A dry run does not set `store`. Without `makes_ssh_keys`, only the SSH keys that the cluster
-    already has are installed.
+    If `store` is true, new keys and passwords are saved on this machine before any host gets them, so that an
+    interrupted run loses no secret. `store` is false in a dry run.
+
+    If `makes_ssh_keys` is false, no SSH keys are generated, and only the cluster's existing keys are installed.
     """
     cluster, facts = survey.cluster, survey.all_facts
     configures = not _CONFIGURING_COMPONENTS.isdisjoint(components)
@@ -45,6 +46,7 @@ def prepare_cluster_for_run(
 
         tarball.ensure_pinned(cluster, survey.facts)  # Downloads ZooKeeper, if a host needs the tarball.
 
+    # `cluster.vault` holds the certificates and passwords of a cluster with `secure: true`.
     hosts_get_secrets = configures and cluster.vault and survey.facts
     if store and hosts_get_secrets:
         vault.store_vault(cluster)
@@ -62,23 +64,25 @@ def prepare_cluster_for_run(
         # Add mesosctl's own Mesos runtime, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(cluster, survey.facts)
 
-    # `survey.servers` is None if the servers outside the run were not asked, so that their phases are unknown.
+    # `survey.servers` is None if the servers outside the run were not contacted. Their phases are then unknown.
     if configures and survey.servers is not None:
         cluster = _keep_current_phases(cluster, survey, components)
 
+    # Marathon uses its "secret keys" to encrypt the secrets of apps.
     has_marathon = "marathon" in components and any(cluster.host(name).has(Role.MARATHON) for name in survey.facts)
     needs_secret_key = has_marathon and secret_keys.are_used(cluster)
     return secret_key_file.add_secret_keys(cluster, facts, store=store, create=needs_secret_key)
 
 
 def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Collection[str]) -> Cluster:
-    """Return an intermediate state of the cluster, which works together with the servers as they run now.
+    """Return the cluster in an intermediate state that is compatible with the servers as they run now.
 
-    ZooKeeper's TLS and the agents' credentials change in phases, because a host that jumped to the final state could
-    no longer talk to the others. `mesosctl.operations.hooks` advances the phases during the run.
+    ZooKeeper's TLS settings and the agents' credentials change in phases, because a host that jumped to the final state
+    could no longer talk to the other hosts. `mesosctl.operations.hooks` advances to the next phases during the run.
     """
     cluster = tls.keep_current_phase(cluster, survey.all_facts)
-    # Earlier releases gave all agents one credential. Keep it valid until every agent has its own.
+    # Older versions of mesosctl gave all agents one shared credential. Keep that credential valid until every agent has
+    # its own.
     if cluster.vault and "mesos" in components:
         cluster = shared_login.keep_while_needed(cluster, survey.all_facts, list(survey.facts))
     return cluster

@@ -1,12 +1,7 @@
 """Tests the HTTP proxy from the hosts before an operation writes new proxy settings to them.
 
-A wrong password or address would cut every tool on the hosts off from the internet. Words used here:
-
-- A "trial" is the result of one host's test of one proxy address.
-- A "finding" is a trial, or a `ProxyOverride`: a file on a host that takes precedence over mesosctl's proxy settings.
-- The "previous" proxy is the one that a host uses now, before the operation. `proxy_present` reads it from the facts
-  that the host has reported.
-- The "exceptions" are the destinations that bypass the proxy (`no_proxy`).
+A wrong password or address would cut every tool on the hosts off from the internet. A `ProxyTrial` is the result of one
+host's test of one proxy address. The "previous" proxy is the proxy that a host uses before the operation.
 """
 
 from __future__ import annotations
@@ -27,15 +22,18 @@ from mesosctl.tasks.common.proxy_url import format_login
 REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
 
 Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
+"""Something that a host has found: a test result, or a file that overrides mesosctl's proxy settings."""
 
 
 def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
-    """Test the inventory's proxy if any selected host has other settings now, or if `always` is set.
+    """Test the inventory's proxy if the operation would change the proxy settings of a selected host.
 
-    Raises RefusedError if the proxy rejects the credentials, or if it is unreachable while the previous proxy works.
-    Other failed trials are printed as warnings. The error recommends the `--accept` option of `command`.
+    With `always`, test the proxy even if nothing changes. This function is called before every operation that writes
+    the proxy settings.
 
-    This is called before every operation that writes the proxy settings.
+    Raises RefusedError if the new proxy rejects the credentials, or if the new proxy is unreachable while the previous
+    proxy works. The error message tells the operator to add `--accept` to the mesosctl command `command`. Other failed
+    tests are printed as warnings.
     """
     if not context.cluster.proxy.configured:
         return
@@ -50,8 +48,8 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     with context.on(*reached).open_run() as run:
         trials = proxy_trial.gather(run)
 
-    # If only the exceptions change, nothing is refused. Such a change cuts no host off. It also happens when a host is
-    # removed, and an expired proxy password must not prevent the removal.
+    # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list also
+    # changes when a host is removed, and an expired proxy password must not prevent the removal.
     if always or previous:
         problems = list(_find_unusable(trials))
         is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
@@ -66,15 +64,14 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
 
 
 def list_reached_hosts(context: ClusterReader) -> list[Host]:
-    """Return the hosts that `--limit` selects, and whose facts could be gathered."""
+    """Return the hosts that `--limit` selects, except for those that did not answer when they were first contacted."""
     return [host for host in context.limit.hosts if host.name in context.facts]
 
 
 def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
-    """Return the proxy settings that the operation would replace, each with the hosts that have them.
+    """Return the hosts whose proxy address or credentials differ from the inventory's, grouped by their current proxy.
 
-    Settings are included only if their addresses or credentials differ from the inventory's. A new host has an empty
-    `Proxy`.
+    A new host has no proxy settings yet, and is listed under an empty `Proxy`.
     """
     declared = _extract_access(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
@@ -86,7 +83,10 @@ def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
 
 
 def _extract_access(proxy: Proxy) -> tuple[str, ...]:
-    """Return the addresses and credentials to compare. The ftp proxy is left out, because Docker's file has none."""
+    """Return the proxy's addresses and credentials in a form that can be compared.
+
+    The ftp proxy is left out, because Docker's proxy configuration on a host does not include it.
+    """
     return str(proxy.http).lower(), str(proxy.https).lower(), format_login(proxy)
 
 

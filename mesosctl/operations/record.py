@@ -1,11 +1,11 @@
-"""Stores the next revision of the cluster record on the servers, before a run changes anything else.
+"""Stores the next revision of the cluster record on the servers, before any other change is made to the hosts.
 
-The record is what the servers remember about their cluster, such as its members. Every control machine (a machine on
-which mesosctl runs) reads the record from the servers. `tasks/record` decides its content.
+The record is what the servers (the hosts of ZooKeeper and the masters) remember about their cluster, such as its list
+of hosts. Operators may run mesosctl on several machines, and learn of each other's changes from the record.
+`tasks/record` decides the record's content.
 
-A "run" is one pass over a set of hosts, in stages. Each stage applies some "components", such as ZooKeeper, by bringing
-their "resources", such as files, into the desired state. The component `identity` stores on a host which cluster it
-belongs to. "Facts" are what a host has reported about itself.
+A "run" is one pass over a set of hosts. It installs some "components", such as "zookeeper" or "ssh_keys". `facts` has
+what each reachable host has reported about itself, by host name.
 """
 
 from __future__ import annotations
@@ -32,17 +32,21 @@ from mesosctl.tasks.record import cache, revision
 STAGE = Stage("record", "The cluster's record on its servers", components=())
 _IDENTITY_STAGE = replace(STAGE, components=("identity",))
 STEP = Step(_IDENTITY_STAGE, partial(resources_of, _IDENTITY_STAGE))
-"""The step of a run that only brings the record up to date."""
+"""The only step of a run that has nothing to do except update the record."""
 
 
 def compute_next_revision(
     cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
 ) -> Record | None:
-    """Return the record as it will be after a run that applies these components, or None if they do not affect it."""
+    """Return the record as it will be after these components are installed, or None if they do not affect the record.
+
+    The record identifies the author's machine by a random token. With `write`, that token is created if it is missing.
+    """
     if not cluster.record:
         return None
 
-    # New SSH keys go into a stored record, but are no reason to create one. Revision 0 has never been stored.
+    # A change of SSH keys updates an existing record, but is no reason to create the first one. A record that has never
+    # been stored has revision 0.
     updates_keys = "ssh_keys" in components and cluster.record.revision
     if not (configures(components) or updates_keys):
         return None
@@ -53,18 +57,23 @@ def compute_next_revision(
 
 
 def configures(components: Collection[str]) -> bool:
-    """Return whether these components make hosts members of the cluster."""
+    """Return whether installing these components makes hosts members of the cluster.
+
+    The component "identity" does so: it writes a file that says which cluster the host belongs to.
+    """
     return "identity" in components
 
 
 def store_next_revision(
     run: ApplyingRun, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode
 ) -> Cluster:
-    """Store the next revision on all servers that have `facts`, and return the cluster with that revision.
+    """Store the next revision on all reachable servers, and return the cluster with that revision.
 
-    This includes servers that are not part of the run. Raises MesosctlError if servers answer but none stores the
-    revision. Other control machines would then not learn of the run's changes, and would undo them. A dry run, in which
-    `mode.write` is false, stores nothing.
+    The revision is also stored on servers that are not part of the run. A dry run, in which `mode.write` is false,
+    stores nothing.
+
+    Raises MesosctlError if storing fails on every reachable server. The run must stop in that case, because other
+    operators would not learn of its changes, and would undo them.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
     record = compute_next_revision(cluster, facts, components, write=mode.write) if servers else None
@@ -94,7 +103,7 @@ def store_next_revision(
 
 
 def _apply_record(run: ApplyingRun, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
-    """Apply the record's resources as a stage of their own, and return the failures of the run's hosts."""
+    """Write the record's files (`resources`, by host name) to the hosts, and return the run's failures by host name."""
     if any(resources.values()):
         StageRun(run=run, name=STAGE.name, resources=resources, mode=mode, is_last=False).apply()
     return run.report.failures

@@ -13,8 +13,9 @@ from mesosctl.problems.accepted import Accepted
 
 
 class SafetyRefusal(RefusedError):
-    """The error for failed safety checks. `command` is the mesosctl command to which the operator can add
-    `--accept`.
+    """The error for failed safety checks.
+
+    `command` is the mesosctl command whose `--accept` option the message recommends, such as "bootstrap".
     """
 
     def __init__(
@@ -43,9 +44,10 @@ class SafetyRefusal(RefusedError):
 
 
 def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, command: str = "") -> None:
-    """Raise SafetyRefusal for the refusals that the operator has not `accepted`, and do nothing if there is none.
+    """Raise SafetyRefusal for the refusals that the operator has not `accepted`. Do nothing if no refusal remains.
 
-    The error recommends adding `--accept` to `command`, which is by default the command that is running.
+    The error message tells the operator to add `--accept` to `command`, which defaults to `accepted.command`. The
+    message also points out each id given to `--accept` that is unknown, or whose refusal cannot be overridden.
     """
     accepted = accepted or Accepted()
     if remaining := [refusal for refusal in refusals if not accepted.covers(refusal)]:

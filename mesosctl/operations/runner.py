@@ -1,27 +1,27 @@
 """Performs an operation: one command's change to a cluster. `perform` lists the phases that every operation has.
 
-The command has read the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
-what to do. The runner adds what no operation may leave out: locks, safety checks, a confirmation and the audit log.
+The command reads the inventory, and passes an `Operation` (`base.py`), such as `Bootstrap`. The operation decides
+what to do. This module adds what no operation may leave out: locks, safety checks, a confirmation and the audit log.
 
     survey      the first contact with the hosts, which gathers their *facts*: packages, services, addresses and so on
     program     a sh script that is generated for one host, and run there as root over SSH
-    step        what one stage, such as `packages`, must put in place on the hosts
-    run         takes some hosts through some steps; `bootstrap` usually needs one, and other operations need several
-    change      a run that is planned: each item of `Plan.changes` has the steps and the hosts of one run
-    server      a host with ZooKeeper, a master or Marathon; the servers keep the *cluster record*, a list of members
+    step        one stage of the work on the hosts, such as installing the packages
+    run         takes some hosts through some steps; `Plan.changes` lists the runs that an operation has planned
+    refusal     a problem that stops the operation; the operator can override some refusals with `--accept ID`
+    server      a host with ZooKeeper, a master or Marathon; the servers keep the *cluster record*, a list of all hosts
 
-The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, that is a
+The operation reaches the cluster through its *context* (`context.py`). Until the plan is confirmed, the context is a
 `ClusterReader`, which can gather facts and make dry runs. Only `Operation.apply` gets a `ClusterWriter`, which can also
 apply steps (`workflow.py`). So an operation that is refused or declined has changed nothing.
 
 Ctrl-C undoes nothing, and the command exits with 130:
 
-- During a run of steps, it ends that run, whose report says `interrupted`. `bootstrap` returns that report, and the
-  command prints what was done until then. `engine/run.py` describes what happens on the hosts.
-- At any other time, KeyboardInterrupt leaves `perform`.
+- During a run, Ctrl-C ends the run and marks its report as `interrupted`. `bootstrap` returns that report, and the
+  command prints what was done so far. `engine/run.py` describes what happens on the hosts.
+- At any other time, `perform` raises KeyboardInterrupt.
 
-Either way `_lock_and_audit` completes the audit record and releases the locks. Only what differs from the inventory is
-ever changed, so running the same command again continues the work.
+Either way `_lock_and_audit` completes the audit record and releases the locks. An operation changes only what differs
+from the inventory, so running the same command again continues the work.
 """
 
 from __future__ import annotations
@@ -56,6 +56,7 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.transport import certificate_ends
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
+"""The advice to the operator after an operation has stopped halfway."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +69,7 @@ class Performed(Generic[P, R]):
 
     @property
     def report(self) -> Report | None:
-        """The report that stands for the whole operation."""
+        """The report of the applied plan, or the report of the dry run if nothing was applied."""
         return self.outcome.report if self.outcome else self.plan.report
 
 
@@ -77,9 +78,9 @@ class Checked:
     """The result of `check_only`."""
 
     context: ClusterReader
-    """The resolved cluster, with the facts of all hosts that have answered."""
+    """The cluster, completed by `_resolve_cluster`, with the facts of all hosts that have answered."""
     surveyed_run: SurveyedRun
-    """What the safety checks have seen and passed."""
+    """The cluster, hosts and facts that have passed the safety checks."""
 
 
 def perform(
@@ -90,9 +91,12 @@ def perform(
     yes: bool = False,
     show: Callable[[P], None] = lambda plan: None,
 ) -> Performed[P, R]:
-    """Plan an operation, `show` the plan, ask unless `yes` is given, and apply it unless this is a `dry_run`.
+    """Plan an operation, `show` the plan, ask for confirmation, and apply the plan.
 
-    Raises RefusedError only if nothing was changed. Raises any other MesosctlError, and KeyboardInterrupt.
+    `yes` skips the confirmation. With `dry_run`, the plan is only shown.
+
+    Raises RefusedError only if nothing was changed. Other failures raise MesosctlError, and Ctrl-C may raise
+    KeyboardInterrupt.
     """
     shows_preview = dry_run or not yes
     context = _prepare_context(operation, context, shows_preview=shows_preview, defers_downloads=shows_preview)
@@ -115,7 +119,8 @@ def perform(
 
         has_asked = _ask_operator(plan, context, yes=yes)
 
-        # Note which apps work now, so that the operation can be failed if one of them stops working.
+        # Note which apps work now, so that the operation fails if one of them stops working. If the operator was asked,
+        # time has passed since the checks, so Marathon is queried again.
         watch_apps = dependents.note_working(afresh=has_asked)
 
         assert lock
@@ -133,13 +138,14 @@ def check_only(
     preconditions: Sequence[Precondition] = (),
     download: bool = False,
 ) -> Iterator[Checked]:
-    """Plan and check an operation whose steps somebody else will apply, as the tasks of an Ansible playbook do.
+    """Plan and check an operation without applying it. This is for Ansible, whose own tasks then make the changes.
 
-    This surveys all hosts of the cluster, locks none, and makes no dry run. `preconditions` are called before the
-    operation's own. With `download`, the inventory's tarballs are downloaded, so that the safety checks see them.
+    This function surveys all hosts of the cluster, locks no host, and makes no dry run. The given `preconditions` are
+    checked before the operation's own preconditions. With `download`, the inventory's tarballs are downloaded, so that
+    the safety checks can inspect them.
 
-    The body of the `with` statement can make further checks over the survey's connections. When it ends, the operator
-    is warned of everything that was accepted. Raises RefusedError, and any other MesosctlError.
+    The body of the `with` statement can make further checks over the survey's SSH connections. After the body, a
+    warning is printed for each refusal that `--accept` has overridden. Raises RefusedError or another MesosctlError.
     """
     context = _prepare_context(operation, context, shows_preview=False, defers_downloads=True)
     try:
@@ -149,6 +155,8 @@ def check_only(
         dependents = _check_plan(operation, plan, context, download=download)
         _announce_members(operation, plan, context)
 
+        # The survey keeps the latest result of the safety checks, together with the cluster and facts that they
+        # examined.
         assert context.survey.verdict, "the operation has no steps that a safety check protects"
         yield Checked(context=context, surveyed_run=context.survey.verdict.survey)
 
@@ -165,8 +173,8 @@ def _prepare_context(
     operation: Operation[P, R], context: ClusterReader, *, shows_preview: bool, defers_downloads: bool
 ) -> ClusterReader:
     """Return the command's context with the operation's settings and an empty survey."""
-    # `accepts` lists the refusals that never concern this operation. `accepts_with` is the command whose --accept a
-    # refusal will recommend.
+    # The `waived` refusals never stop this operation, even without --accept. The other refusals tell the operator to
+    # add --accept to `command`.
     return replace(
         context,
         action=operation.action,
@@ -180,15 +188,16 @@ def _prepare_context(
 
 @contextmanager
 def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: ChangeLog) -> Iterator[ClusterLock]:
-    """Lock the cluster on this machine, and begin an audit record. Each host is locked later, by its first program.
+    """Lock the cluster on this machine, and begin an audit record.
 
-    However the body ends, this completes the audit record, unlocks the hosts, and then unlocks this machine.
+    Each host is locked later, by the first program that runs on the host. Even if the body of the `with` statement
+    raises, this function completes the audit record, unlocks the hosts, and then unlocks this machine.
     """
     cluster, started = context.cluster, time.monotonic()
     audit_record = Report(run_id=new_run_id(), cluster=cluster.name, action=context.action)
     audit_record.hosts = {host.name: HostReport(host=host.name) for host in hosts}
 
-    # A host's lock expires unless a program renews it, so it has to outlast the longest program.
+    # A host's lock expires unless the next program renews it, so the lock must outlast the longest program.
     lock_seconds = int(context.options.host_timeout) + 60
     lock = ClusterLock(cluster, audit_record.run_id, context.action, lock_seconds, context.events.warn)
 
@@ -201,7 +210,7 @@ def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: C
             yield lock
         except BaseException as error:
             failure = error
-            # A prompt turns Ctrl-C into an exception of its own.
+            # The confirmation prompt turns Ctrl-C into another exception, whose `__context__` is the KeyboardInterrupt.
             audit_record.interrupted = any(isinstance(cause, KeyboardInterrupt) for cause in (error, error.__context__))
             raise
         finally:
@@ -216,13 +225,14 @@ def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: C
 def _survey_hosts(
     operation: Operation[P, R], context: ClusterReader, hosts: Sequence[Host], lock: ClusterLock | None
 ) -> None:
-    """Gather the facts of the operation's hosts, and lock them in the same round trip if there is a `lock`.
+    """Gather the facts of `hosts`. If `lock` is given, lock these hosts in the same round trip.
 
-    The cluster's servers are asked too, without being locked, because they keep the cluster record.
+    The cluster's other servers are asked too, because they keep the cluster record, but they are not locked.
     """
     cluster = context.cluster
 
-    # New secrets, or a choice of defaults, are right only for a new cluster. Any host could show that this is not one.
+    # Only a new cluster may get newly generated secrets, or the newest edition of the default settings. Any one host
+    # could reveal that the cluster already exists, so in these two cases all hosts are asked.
     creates_secrets = cluster.vault and not authority.has_secrets(cluster)
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]
@@ -232,12 +242,17 @@ def _survey_hosts(
 
 
 def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> ClusterReader:
-    """Complete the inventory with what the hosts report. Raises RefusedError if they belong to another cluster."""
+    """Complete the inventory with what the hosts report, such as their addresses.
+
+    Raises RefusedError if a host belongs to another cluster, or if this machine's knowledge of the cluster is outdated.
+    """
     context = context.with_resolved_cluster()  # calls `resolve_cluster` in inventory/resolve.py
     context.check_identity(may_shrink=operation.may_shrink)
+    # Update this machine's copy of the cluster record.
     cache.refresh(context.cluster, context.facts)
 
-    # Once all hosts are set up, only `check` and `validate` repeat these notes.
+    # List the default settings that these hosts cannot have, but only while some host has no services enabled yet.
+    # Later, only `mesosctl check` and `mesosctl validate` print this list.
     has_new_hosts = not all(facts.enabled for facts in context.facts.values())
     if operation.shows_left_out and has_new_hosts:
         for note in origins.describe_left_out(context.cluster.origins.left_out):
@@ -254,19 +269,20 @@ def _make_plan(operation: Operation[P, R], context: ClusterReader, preconditions
 def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, download: bool = False) -> Dependents:
     """Raise RefusedError if the plan would lose data, cannot work, or takes away something that apps use.
 
-    Returns the apps and jobs that depend on the cluster, so that they can be checked again afterwards.
+    Returns a `Dependents`, which tracks the cluster's apps and jobs, so that they can be checked again after the
+    change.
     """
     dependents = Dependents(context, operation.impact(plan, context), operation.list_lost_hosts())
     if not plan.pending:
         return dependents
 
-    # Does the inventory agree with the members in the cluster's record?
+    # Does the inventory list the same hosts as the cluster record?
     if any(change.installs for change in plan.changes):
         refuse(
             membership.find_refusals(context, operation.list_lost_hosts(), configures=plan.configures), context.accepted
         )
 
-    # The dangers that only this operation has.
+    # Check for the dangers that only this operation has.
     operation.check(plan, context)
 
     if download:
@@ -274,7 +290,8 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
 
         tarball.ensure_declared(context.cluster)
 
-    # The safety checks of the planned stages, which hold for every operation: see `workflow.check_and_prepare`.
+    # Run the safety checks of the planned steps, which are the same for every operation (`workflow.check_and_prepare`).
+    # A change that `configures` writes the services' configuration, so its effect on the agents is checked too.
     for change in plan.changes:
         change.check()
         if change.configures:
@@ -290,7 +307,9 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
 
 
 def _test_proxy(plan: Plan) -> None:
-    """Test new proxy settings, once for the whole plan: each attempt with a wrong password may lock the account."""
+    """Test new proxy settings only once for the whole plan, because attempts with a wrong password may lock the
+    account.
+    """
     for change in plan.changes:
         if change.sets_proxy:
             proxy_gate.try_changed_settings(change.context)
@@ -300,7 +319,9 @@ def _test_proxy(plan: Plan) -> None:
 def _show_plan(
     operation: Operation[P, R], plan: P, context: ClusterReader, dependents: Dependents, show: Callable[[P], None]
 ) -> P:
-    """Add the dry run to the plan, and show it with a warning for each accepted danger. Returns that plan."""
+    """Add a dry run to the plan, show the plan, and warn of each overridden refusal. Return the plan with its dry
+    run.
+    """
     if plan.pending:
         _announce_members(operation, plan, context)
         plan = operation.preview(plan, context)
@@ -316,6 +337,7 @@ def _show_plan(
 def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: ChangeLog, *, dry_run: bool) -> None:
     """End a dry run, or an operation that has found nothing to do."""
     if not dry_run:
+        # Cache what was learned from the hosts, such as their addresses.
         cache.store_learned(context.cluster)
     if plan.report:
         change_log.reports.append(plan.report)  # for the audit record
@@ -323,7 +345,10 @@ def _finish_without_changes(plan: Plan, context: ClusterReader, change_log: Chan
 
 
 def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
-    """Raise MesosctlError unless the operator confirms the plan. Returns whether there was a question."""
+    """Ask the operator to confirm the plan, if necessary, and return whether the operator was asked.
+
+    Raises MesosctlError if the operator declines.
+    """
     if yes or not plan.question:
         return False
 
@@ -335,7 +360,7 @@ def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
 
 
 def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> R:
-    """Carry out the plan. Each of its runs passes the safety checks again, with the facts that hold by then."""
+    """Carry out the plan. Before each run, the safety checks are repeated with the hosts' current facts."""
     # The operator has accepted a refusal for the hosts and apps that the plan named. If the same refusal now arises for
     # another host or app, it must stop the operation.
     context = replace(context, accepted=context.accepted.as_announced())
@@ -349,7 +374,8 @@ def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> 
         if not context.change_log.has_changes:
             raise
 
-        # The exit code of a refusal promises that nothing was changed, so this one becomes a failure.
+        # The exit code of a refusal promises that nothing was changed. Something was changed, so raise an ordinary
+        # error instead.
         what = error.format_message("stopped before the next step") if isinstance(error, SafetyRefusal) else error.what
         raise MesosctlError(what, where=error.where, fix="\n  ".join(filter(None, (error.fix, CONTINUE)))) from None
     finally:
@@ -358,7 +384,12 @@ def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> 
 
 
 def _remember_cluster(context: ClusterWriter) -> None:
-    """Store on this machine what later commands need. This comes last, so that a refused run leaves no trace."""
+    """Store on this machine what later commands need to know about the cluster.
+
+    That is what was learned from the hosts, and for a new cluster its name and its edition of the default settings. The
+    last two are written into the inventory. This is done only after a change, so that a refused operation leaves no
+    trace.
+    """
     cluster = context.change_log.edited_cluster or context.cluster
     try:
         cache.store_learned(cluster)
@@ -372,7 +403,10 @@ def _remember_cluster(context: ClusterWriter) -> None:
 
 
 def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
-    """Raise MesosctlError unless the apps that worked before still do. Does nothing after a failure or Ctrl-C."""
+    """Wait until the apps that worked before the operation work again, and raise MesosctlError if they do not.
+
+    Also prepare the command's final warnings. Does nothing after a failure or Ctrl-C.
+    """
     report = outcome.report
     if report and (report.failed or report.interrupted):
         return
@@ -384,14 +418,14 @@ def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, depen
 
 
 def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
-    """Release the locks that no run has released, for example after a refusal or Ctrl-C.
+    """Unlock the hosts that are still locked, for example after a refusal or Ctrl-C.
 
-    A host whose program is still working keeps its lock, and releases it itself when that program ends.
+    If a program is still running on a host, the host stays locked, and unlocks itself when the program ends.
     """
     if not lock.hosts:
         return
 
-    # Closing a run with `release_locks` is what unlocks its hosts, so this run does nothing else.
+    # A run with `release_locks` unlocks its hosts when it is closed. So create a run only to close it.
     shared_transport = context.survey.open_transport
     run = Run(
         context.cluster,
@@ -411,30 +445,41 @@ def _unlock_hosts(context: ClusterReader, lock: ClusterLock) -> None:
 
 
 def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterReader) -> None:
+    """Print which hosts the plan drops from the cluster, and which addresses were found for the hosts."""
     if plan.configures:
         membership.announce_changes(context, operation.list_lost_hosts())
 
 
 def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
-    """Print each accepted refusal, and each thing that apps will lose, once."""
+    """Warn of each refusal that `--accept` has overridden, and of everything that apps will lose, without
+    duplicates.
+    """
     losses = [*map(str, context.accepted.problems), *dependents.losses]
     for loss in dict.fromkeys(losses):
         context.events.warn(f"warning: {loss}")
 
 
 def _warn_of_unmatched_ids(context: ClusterReader) -> None:
-    """Print the useless ids of --accept. They are known only at the end: a later run may be the first to need one."""
+    """Warn of each id given to `--accept` that has matched no refusal.
+
+    This is only known when the operation ends, because any of its runs could still raise a refusal with that id.
+    """
     for id in context.accepted.unmatched:
         context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
 
 
 def _note_new_certificates(plan: Plan) -> None:
-    """Base the command's warning of expiring certificates on those that were installed, not those of the survey."""
+    """Record the expiry dates of the certificates that the plan has installed.
+
+    At its end, the command warns of certificates that expire soon. Without this update, it would warn of the old
+    certificates that the survey saw.
+    """
     for change in plan.changes:
         if not change.configures:
             continue
         for host in change.context.limit.hosts:
-            # Forget what a connection to the host's address has seen of the old certificate.
+            # Connections record an expiry under the host's address. Clear that entry, which describes the old
+            # certificate.
             certificate_ends.record_expiries(host.address, ())
             certificate_ends.record_expiries(
                 host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host)

@@ -1,7 +1,7 @@
-"""Caches the facts that an operation has gathered from its hosts, and the SSH connections to them.
+"""Caches what an operation has learned about its hosts (their "facts"), and the SSH connections to the hosts.
 
-That cache is called the "survey". An operation makes several passes over its hosts, called "runs": for the safety
-checks, for the dry run, and to apply its plan. The runs share the survey until a host may have changed. A "transport"
+This cache is called the "survey". An operation makes several passes over its hosts, called "runs": for the safety
+checks, for the dry run, and to apply its plan. The runs share the survey until a host may have changed. A `Transport`
 holds the SSH connections of a run.
 """
 
@@ -22,15 +22,15 @@ from mesosctl.transport import Transport
 class Survey:
     """What one operation knows about its hosts. All parts of the operation share this object.
 
-    While the survey is current, later runs use its facts and its connections instead of asking the hosts again. It
-    expires whenever a host may have changed:
+    While the survey is current, later runs use its facts and its connections instead of asking the hosts again. The
+    survey expires:
 
     - after a run that could write, and after a change through an API or on the machine where mesosctl runs;
-    - after a question, because the operator may have taken a long time to answer;
+    - after the operator has been asked to confirm, because the answer may have taken a long time;
     - after Ctrl-C, which cuts the connections.
 
-    The next run then connects again, and gathers new facts for its safety checks. The fields `facts` and `unreachable`
-    are kept all the same. They then describe the hosts as they were before the operation changed them.
+    The next run then connects again, and gathers new facts for its safety checks. Expiry does not clear the fields
+    `facts` and `unreachable`, which go on describing the hosts as they were before the operation changed them.
     """
 
     facts: dict[str, Facts] = field(default_factory=dict)
@@ -38,15 +38,15 @@ class Survey:
     unreachable: dict[str, HostFailure] = field(default_factory=dict)
     """Why each of the other hosts has not answered."""
     verdict: GateVerdict | None = field(default=None, init=False)
-    """The latest result of the safety checks. It expires with the survey."""
+    """The latest result of the safety checks, which is cleared when the survey expires."""
     _run: Run | None = field(default=None, init=False)
     """The run that has gathered the facts and holds the connections. None unless the survey is current."""
 
     def gather(self, run: Run, *, unlocked: Collection[str]) -> None:
         """Gather the facts of a new run's hosts, and keep the run's connections open until the survey expires.
 
-        If the run is one that locks its hosts against other operators, it does so now, except for the hosts in
-        `unlocked`. Raises RefusedError if somebody else holds one of the locks.
+        If the run has a lock, its hosts are also locked against other operators, except for the hosts in `unlocked`.
+        Raises RefusedError if another operator has already locked one of the hosts.
         """
         self.expire()
         self._run = run
@@ -59,28 +59,31 @@ class Survey:
         return host in self.facts or host in self.unreachable
 
     def adopt_resolved_cluster(self, unresolved: Cluster, resolved: Cluster) -> None:
-        """Let the survey serve runs on the `resolved` cluster, which is `unresolved` completed with the survey's
-        facts.
+        """Let later runs on the `resolved` cluster share the connections that were opened for the `unresolved` cluster.
+
+        `resolved` is the same cluster, completed with details from the survey's facts, such as the hosts' addresses.
         """
         if self._run and self._run.cluster == unresolved:
             self._run.cluster = resolved
 
     def transport_for(self, cluster: Cluster) -> Transport | None:
-        """Return the transport that a run on this cluster can share, or None if it needs one of its own."""
+        """Return the survey's transport for a run on this cluster, or None if the run must open its own connections."""
         return self._run.transport if self._run and self._run.cluster == cluster else None
 
     @property
     def open_transport(self) -> Transport | None:
-        """The transport of the survey's connections, unless the survey has expired or Ctrl-C has cut them."""
+        """The survey's transport, or None if the survey has expired or Ctrl-C has cut the connections."""
         return self._run.transport if self._run and not self._run.report.interrupted else None
 
     def share_with(self, run: Run) -> None:
-        """Let a run that was given the survey's transport use its facts and its connections."""
+        """Give `run` the survey's facts and open connections. `run` must have been created with the survey's
+        transport.
+        """
         assert self._run
         run.follow(self._run)
 
     def expire_after(self, run: Run, *, could_write: bool) -> None:
-        """Expire the survey if a run that has just ended may have outdated it."""
+        """Expire the survey if `run`, which has just ended, could write to the hosts or was interrupted."""
         if could_write or run.report.interrupted:
             self.expire()
 

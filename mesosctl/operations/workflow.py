@@ -1,12 +1,13 @@
 """Takes hosts through a list of steps: the safety checks first, and then one stage after another.
 
-A *stage* is a group of components that must be in place on all hosts before the next stage begins. `tasks.STAGES` lists
-them, from SSH access through packages and configuration files to each service. A *step* is a stage together with a pure
-function that returns a host's *resources* for it: the files, packages and services that the host must have. A
-*component* is one part of the stack or one setting of the hosts, such as ZooKeeper or the proxy.
+A *component* is one part of the stack or one setting of the hosts, such as ZooKeeper or the proxy. A *stage* is a group
+of components that must be in place on all hosts before the next stage begins. `tasks.STAGES` lists the stages, from SSH
+access through packages and configuration files to each service. A *step* pairs a stage with a pure function that
+returns a host's *resources*: the files, packages and services that the host must have.
 
-`ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run (`engine/run.py`) and call `run_steps`.
-They differ only in `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
+A *run* (`engine/run.py`) holds the connections to a set of hosts, and their *facts*: what each host has reported about
+itself. `ClusterWriter.apply_steps` and `ClusterReader.dry_run_steps` both open a run and call `run_steps`. They differ
+only in `Mode.write`, so a dry run computes the same resources and passes the same checks as a real run.
 """
 
 from __future__ import annotations
@@ -40,18 +41,22 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inputs:
-    """What a run of steps needs to know about its operation. A `ClusterReader` fills it in."""
+    """What `run_steps` needs to know about the operation that calls it. A `ClusterReader` fills in these fields."""
 
     survey: Survey
-    """The facts that the runner has gathered. They expire after the question to the operator, and after each change."""
+    """The cached facts of the hosts. The cache expires after the operator has confirmed the plan, and after each
+    change.
+    """
     accepted: Accepted
-    """The refusals that the operator has overridden with `--accept`."""
+    """The failed safety checks that the operator has overridden with `--accept`."""
     bundle: BundleSource | None
     """The offline bundle to install from, if there is one."""
     defers_downloads: bool
-    """Whether tarballs are downloaded only once a run writes, because the plan may never be applied."""
+    """Whether a dry run skips downloading tarballs, because the plan may never be applied. A real run downloads
+    them.
+    """
     makes_ssh_keys: bool
-    """False if the operation has chosen the SSH keys to install."""
+    """Whether missing SSH keys are generated. False if the operation has already chosen the keys to install."""
 
 
 def steps_for(limit: Limit) -> list[Step]:
@@ -61,7 +66,7 @@ def steps_for(limit: Limit) -> list[Step]:
 
 
 def ensemble_steps() -> list[Step]:
-    """Return the steps that concern only ZooKeeper's servers."""
+    """Return the steps that configure and run ZooKeeper, and nothing else."""
     stages = (replace(tasks.get_stage("configure"), components=("zookeeper",)), tasks.get_stage(ensemble.STAGE))
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]
 
@@ -69,14 +74,14 @@ def ensemble_steps() -> list[Step]:
 def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Inputs) -> None:
     """Take the run's hosts through the steps. The results, and each host's failure, are in `run.report`.
 
-    Raises RefusedError if a safety check objects, before this run has changed anything.
+    Raises RefusedError if a safety check fails. In that case this run has not changed anything.
     """
     try:
         cluster, facts = check_and_prepare(run, steps, mode, inputs)
 
-        # The servers keep a record of the cluster's members and settings. Its next revision is stored before any other
-        # change. If this run is interrupted, a colleague with an older inventory then still learns of it, and does not
-        # undo it by accident.
+        # The hosts of ZooKeeper and the masters keep a record of the cluster's hosts and settings. Update that record
+        # before any other change. Even if this run is interrupted, a colleague with an older inventory then learns of
+        # the changes, and does not undo them by accident.
         cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
@@ -90,14 +95,15 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
 def check_and_prepare(
     run: Run, steps: Sequence[Step], mode: Mode, inputs: Inputs
 ) -> tuple[Cluster, Mapping[str, Facts]]:
-    """Run the safety checks for these steps. Returns the cluster that the steps set up, and the current facts.
+    """Run the safety checks for these steps, and then add the keys and software that the steps need to the cluster.
 
-    A safety check is a function of the cluster and the hosts' facts that returns a `Problem` for each danger. To add
-    one, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, with the stages that it
-    protects. It then guards every command and every Ansible role that applies one of those stages.
+    Returns that cluster and the hosts' current facts. Raises RefusedError for the problems that the operator has not
+    accepted. `runner.py` calls this function for the whole plan before asking the operator, and `run_steps` calls it
+    again.
 
-    The runner calls this for the whole plan before it asks the operator, and each run of steps calls it again. Raises
-    RefusedError for the problems that the operator has not accepted.
+    A safety check is a function of the cluster and the hosts' facts that returns a `Problem` for each danger. To add a
+    check, add a `SafetyCheck` to the table `CHECKS` in `tasks/safety_checks/__init__.py`, and list the stages that it
+    protects. The check then guards every command and every Ansible role that applies one of those stages.
     """
     survey = inputs.survey
     components = _list_installed_components(steps, mode)
@@ -110,9 +116,9 @@ def check_and_prepare(
         outside_run = survey.facts.keys() - run.report.hosts
         other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
 
-    # `check_run` selects the checks that protect these steps, and gathers new facts if the survey has expired.
-    # It reuses an earlier result for the same facts. That result is outdated if tarballs were downloaded just now,
-    # because the checks look into them.
+    # `check_run` selects the checks that protect these steps, and gathers new facts if the cached facts have expired.
+    # Its result is cached, and reused while the facts are the same. But the checks also inspect the tarballs, so the
+    # cached result is outdated if tarballs were downloaded just now.
     has_new_tarballs = mode.write and inputs.defers_downloads
     survey.verdict = gate.check_run(
         run,
@@ -132,12 +138,12 @@ def check_and_prepare(
 
 
 def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) -> None:
-    """Apply one step after another, or undo them in reverse order with `mode.revert`. This makes no safety check.
+    """Apply one step after another, or with `mode.revert` undo the steps in reverse order. No safety check is made.
 
-    A step begins when all hosts have finished the one before. A host that fails takes no further step, and the others
-    continue. `cluster` is the run's cluster, with the keys and software for these steps.
+    A step begins when all hosts have finished the previous step. A host that fails takes no further step, and the other
+    hosts continue. `cluster` is the run's cluster plus the keys and software for these steps.
     """
-    # New keys and passwords must be hidden in diffs and messages too.
+    # The mask hides secrets in diffs and messages, so it must know the new keys and passwords too.
     if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
 
@@ -150,20 +156,24 @@ def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: 
 
 def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cluster: Cluster) -> None:
     if not mode.write:
+        # In a dry run, tell the operator which installed packages would be upgraded.
         package_removals.announce_upgrades(run)
 
-    # Hooks make the changes that need several restarts in an order of their own, such as adding a ZooKeeper server.
+    # A hook runs between two stages. It makes a change that needs several restarts in a special order, such as adding a
+    # ZooKeeper server.
     active_hooks = [hook(run, steps, mode) for hook in hooks.HOOKS]
 
-    # In a running cluster, new services are started at once. Otherwise that is left to `start-cluster`. This is decided
-    # before any change: a lone master exits while ZooKeeper is down, so later the cluster might look stopped.
+    # If the cluster is running, new services are started at once. Otherwise `mesosctl start-cluster` starts them later.
+    # Decide this before any change: a lone master exits while ZooKeeper is down, so the cluster might look stopped
+    # later.
     is_running = any(MASTER in facts.running for facts in run.facts.values())
     steps = [
         replace(step, resources=partial(_resources_for_host, step, start_new_services=is_running)) for step in steps
     ]
 
-    # One read-only program on each host compares the resources of all stages with what the host has. That is the whole
-    # of a dry run. A real run then applies each stage only to the hosts that differ in it.
+    # The drift check is one read-only script on each host, which compares the resources of all stages with what the
+    # host has. A dry run does nothing more. A real run then applies each stage only to the hosts on which that stage
+    # has something to change.
     drift = DriftCheck(run, steps, mode)
 
     for position, step in enumerate(steps):
@@ -173,7 +183,7 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
                 return
             cluster = prepared
 
-        # A single step needs no drift check, because its own program makes the same comparison.
+        # A single step needs no drift check, because applying a step makes the same comparison anyway.
         hosts = drift.find_hosts_to_change(position, cluster) if len(steps) > 1 else run.alive
         is_last = step is steps[-1] and not any(hook.has_work_after for hook in active_hooks)
         if hosts:
@@ -187,10 +197,11 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
 def _apply_stage(
     run: ApplyingRun, hosts: Sequence[Host], cluster: Cluster, step: Step, mode: Mode, *, is_last: bool
 ) -> None:
-    """Compute each host's resources for a step, and apply them with `ApplyingRun.apply`.
+    """Compute each host's resources for a step, and apply them.
 
-    `StageRun` only decides the order: all hosts at once, a canary before the others, or one restart at a time, so that
-    ZooKeeper and the masters keep their quorum.
+    `ApplyingRun.apply` does the work on the hosts, and `StageRun` decides the order. It changes all hosts at once, or
+    one host (the canary) before the others. Or it restarts one host at a time, so that ZooKeeper and the masters keep
+    their quorum.
     """
     stage = step.stage
     resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
@@ -202,7 +213,11 @@ def _apply_stage(
 def _resources_for_host(
     step: Step, cluster: Cluster, host: Host, facts: Facts, *, start_new_services: bool
 ) -> list[Resource]:
-    """Return a host's resources for a step, with the package removals that the safety checks have permitted."""
+    """Return a host's resources for a step, adjusted in two ways.
+
+    Installing a package may remove the other packages whose removal the safety checks have permitted. With
+    `start_new_services`, a service that mesosctl has never started on this host is started.
+    """
     resources: list[Resource] = []
     for resource in package_removals.allow_predicted_removals(step.resources(cluster, host, facts), facts):
         if start_new_services and isinstance(resource, Service) and resource.name not in facts.started:
@@ -213,14 +228,16 @@ def _resources_for_host(
 
 
 def _list_installed_components(steps: Sequence[Step], mode: Mode) -> set[str]:
-    """Return the components that the steps bring to the inventory's state, as opposed to starting or removing them."""
+    """Return the components that the steps install or configure. Components that are only started or removed are left
+    out.
+    """
     if mode.revert:
         return set()
     return {name for step in steps if step.effect is tasks.Effect.INSTALL for name in step.stage.components}
 
 
 def _fetch_tarballs(cluster: Cluster, bundle: BundleSource | None, *, download: bool) -> None:
-    """Bring the inventory's tarballs to this machine. The safety checks look at which runtime they contain."""
+    """Bring the inventory's tarballs to this machine, so that the safety checks can see which Mesos they contain."""
     if bundle:
         bundle.provide_tarballs(cluster)
 

@@ -1,9 +1,11 @@
 """Helpers for operations that change which agents may register with the masters of a secured cluster.
 
-Each master reads the credentials that it accepts from a "logins" file. Masters of earlier releases have no such file;
-`knows_logins` tells them apart. The file must be updated when an agent is added or removed, and when an upgrade ends
-the single credential that all agents shared in earlier releases. A `Step` is a unit of work that an operation applies
-to hosts.
+Each master has a "logins" file that lists the credentials which it accepts. The file must be updated when an agent is
+added or removed.
+
+Older versions of mesosctl gave all agents one shared credential, and their masters do not read a logins file
+(`shared_login.knows_logins` is false for them). After an upgrade from such a version, the file is updated once more, to
+stop accepting the shared credential.
 """
 
 from __future__ import annotations
@@ -25,7 +27,10 @@ STAGE = Stage("logins", "Logins that the masters accept", ())
 
 
 def make_logins_step(cluster: Cluster) -> Step:
-    """Return the step that writes the logins file of `cluster` to the masters that read one. No service restarts."""
+    """Return a step (a unit of work on hosts) that writes the cluster's logins file to the masters.
+
+    Masters that are too old to read the file are skipped. No service is restarted.
+    """
 
     def resources(_: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return logins.resources(cluster, host, facts) if shared_login.knows_logins(facts) else []
@@ -36,8 +41,8 @@ def make_logins_step(cluster: Cluster) -> Step:
 def find_masters_to_update(context: ClusterReader) -> list[Host]:
     """Return the masters outside `--limit` whose logins file must be updated too.
 
-    They would otherwise refuse an agent that gets its first credential in this run. The result is empty if no selected
-    agent gets its first credential.
+    If a selected agent is about to get its first credential, a master with the old file would refuse that agent. If no
+    selected agent gets its first credential, the result is empty.
     """
     cluster, facts = context.cluster, context.facts
     selected = {host.name for host in context.limit.hosts}
@@ -54,16 +59,16 @@ def find_masters_to_update(context: ClusterReader) -> list[Host]:
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether an agent already has its own credential.
 
-    A clone of another host has the original's credential, which does not count. A clone is recognised by the original's
-    name in its configuration.
+    A host that was cloned from another host has the original's credential, which does not count. A clone is recognized
+    by its Mesos configuration, which still contains the original's host name.
     """
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
 
 def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
-    """Return the step that makes the masters stop accepting the credential that all agents used to share.
+    """Return the step that makes the masters stop accepting the shared credential, as a list of at most one step.
 
-    The step runs when an upgrade is finalized. The result is empty if no master accepts the shared credential, if
+    The step runs when an upgrade is finalized. The list is empty if no master accepts the shared credential, if
     `--limit` excludes some hosts, or if an agent may still need the credential.
     """
     cluster, facts = context.cluster, context.facts
@@ -84,7 +89,9 @@ class Revoked:
     certificate: bool
     """Whether the host's certificate is revoked, which needs a Mesos that supports logins files."""
     needs_rotation: bool
-    """Whether the host knew secrets that other hosts use too. Only `mesosctl secure --rotate` invalidates those."""
+    """Whether the host knew secrets that other hosts use too. Only `mesosctl secure --rotate` invalidates such
+    secrets.
+    """
 
 
 def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
@@ -92,8 +99,8 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
 
     Returns None if the cluster is not secured, or if the host has no certificate.
     """
-    # The vault has the cluster's certificates and passwords. A host is "confined" if it has only ever had the secrets
-    # of its own agent.
+    # The vault holds the cluster's certificates and passwords. `vault.is_confined` is true for a host that has never
+    # been given any secrets except its own agent's.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None

@@ -1,11 +1,11 @@
 """Decides which SSH host keys to trust, for `mesosctl hosts trust` and for an interactive `mesosctl bootstrap`.
 
-`plan_trust` asks the hosts and their bastions (together, the "servers") for their keys, and returns a `TrustPlan` with
-a verdict on each key. The caller lets the operator confirm the new fingerprints, and then applies the plan, which
-stores the keys in the cluster's own known_hosts file. A key is "pinned" if the inventory lists it under `host_keys`.
+`plan_trust` asks the SSH servers of the hosts and their bastions for their keys, and returns a `TrustPlan` with a
+verdict on each key. The caller lets the operator confirm the new fingerprints. Applying the plan then stores the keys
+in the cluster's own known_hosts file. A key is "pinned" if the inventory lists it under `host_keys`.
 
-This is not an `Operation` like other commands, because the runner of operations begins by logging in to the hosts,
-which requires their keys to be trusted already.
+Other commands that change something subclass `Operation`. This one cannot, because every `Operation` begins by logging
+in to the hosts, and a login needs a host key that is already trusted.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ class KeyVerdict(Enum):
     COPIED = auto()
     """Only the user's or the system's known_hosts has the key.
 
-    The key is copied to the cluster's known_hosts, because that is the file which is installed on the hosts.
+    The key is copied to the cluster's known_hosts, because mesosctl also installs that file on the hosts.
     """
     NEW = auto()
-    """No key is stored for the server, so this one will be stored."""
+    """No key is stored for the server yet, so the presented key will be stored."""
     REPLACED = auto()
     """The key has changed, and the operator has allowed that with --replace or --expect."""
     CHANGED = auto()
@@ -46,6 +46,8 @@ class KeyVerdict(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeyDecision:
+    """The verdict on one SSH server's key, together with the scan that found the key."""
+
     server: HostKeyScan
     verdict: KeyVerdict
     is_expected: bool
@@ -66,12 +68,14 @@ class TrustPlan:
 
     @property
     def added(self) -> list[KeyDecision]:
-        """The decisions for keys that nobody on this machine has trusted so far."""
+        """The decisions for new and replaced keys, which no known_hosts file on this machine has yet."""
         return self._select_decisions(KeyVerdict.NEW, KeyVerdict.REPLACED)
 
     @property
     def unconfirmed(self) -> list[KeyDecision]:
-        """The decisions for keys whose fingerprints the operator has to confirm before the plan may be applied."""
+        """The decisions that the operator must still confirm, by checking the fingerprints, before the plan is
+        applied.
+        """
         return [decision for decision in self.added if not decision.is_expected]
 
     @property
@@ -99,9 +103,9 @@ def plan_trust(
 ) -> TrustPlan:
     """Ask the hosts and their bastions for their keys, and decide on each key. Nothing is stored.
 
-    `replace` has the values of --replace: hosts whose changed keys may be replaced. `expect` has the values of
-    --expect, each `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host that was not scanned, or
-    would replace a key that the inventory pins.
+    `replace` has the values of --replace, which name the hosts whose changed keys may be replaced. `expect` has the
+    values of --expect, each in the form `HOST=SHA256:…`. Raises UsageError if a value is malformed, refers to a host
+    that was not scanned, or would replace a key that the inventory pins.
     """
     fingerprints = _parse_expect_option(expect)
     scans = scan(cluster, hosts)
@@ -129,9 +133,10 @@ def plan_trust(
 
 
 def find_hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) -> list[Host]:
-    """Return the hosts that a run on `selected` would contact, and for which the cluster has no stored key.
+    """Return the hosts that a command for the `selected` hosts would contact, but whose keys are not stored yet.
 
-    Besides the selected hosts, a run always contacts the hosts of ZooKeeper and the masters.
+    Besides the selected hosts, a command always contacts the hosts of ZooKeeper and the masters. The imported function
+    `servers` returns those hosts.
     """
     contacted = {host.name for host in (*selected, *servers(cluster))}
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
@@ -166,7 +171,9 @@ def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -
 
 
 def _expand_host_range(word: str) -> list[str]:
-    """Return the host names in a range, which is written as in an inventory, or as `h1-h3` like in messages."""
+    """Return the host names in a range. Both the inventory's form `h[1:3]` and the messages' form `h1-h3` are
+    accepted.
+    """
     # Rewrite `h1-h3` as `h[1:3]`. Both ends must have the same text around their numbers.
     if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
         word = f"{ends['head']}[{ends['first']}:{ends['last']}]{ends['tail']}"

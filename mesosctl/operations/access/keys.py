@@ -1,13 +1,13 @@
 """The operations behind `mesosctl keys push`, `rotate` and `revoke`, which manage a cluster's SSH keys.
 
-A "control machine" is one on which an operator runs mesosctl. A cluster has two kinds of keys. With the "operator's
-key", a control machine logs in to the hosts; each control machine has its own. An operator's key that "came with an
-import" was copied from another control machine by `mesosctl state import`. The "nodes' key" is the one that the masters
-hold, and all operators share it.
+A cluster has two kinds of keys. mesosctl logs in to the hosts with an "operator key", and each machine that runs
+mesosctl has its own operator key. The "node key" is installed on the masters, and is the same for all operators.
 
-To avoid locking anybody out, a new key is first "staged": it is installed next to the old one and tested by logging in.
-Only then is it "adopted", and the old one removed. `key_files` manages the key files on this machine. Its
-`PLACEHOLDER_KEYS` has placeholders that stand for new keys in a plan, because a plan must not create any.
+To avoid locking anybody out, a new key is first "staged": it is installed next to the old key and tested by logging in.
+Only then is the new key "adopted", and the old key removed.
+
+`key_files` manages the key files on this machine. Planning must not create keys, so a plan shows
+`key_files.PLACEHOLDER_KEYS` in place of the new keys.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ from mesosctl.tasks.ssh import accounts
 from mesosctl.tasks.ssh.keys import build_operator_key_cleanup, build_own_resources, extract_key, list_revoked_keys
 
 ACCESS = tasks.get_stage("access")
+"""The stage of the installation that sets up SSH access. Each `Step` below runs it with different resources."""
 NO_CREDENTIALS_CAUSES = ("authentication", "passphrase")
 """The causes of a failed login which mean that no usable key or password was available."""
 
@@ -43,9 +44,8 @@ Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 
 
 def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install the keys for root and the login user.
-
-    They also delete the revoked keys in all accounts.
+    """Return the resources that install the keys for root and the login user, and delete revoked keys in all
+    accounts.
     """
     return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=True)]
 
@@ -53,7 +53,8 @@ def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) 
 def _without_colleagues(resources: Resources) -> Resources:
     """Wrap a resource function so that it does not install the keys of other operators.
 
-    A run normally copies their keys from the servers to the other hosts. A run that takes access away must not do that.
+    mesosctl normally copies the other operators' keys from the hosts of ZooKeeper and the masters to the remaining
+    hosts. A command that takes access away must not spread keys in that way.
     """
 
     def compute_resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
@@ -80,16 +81,17 @@ REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_install_keys_and_purge_re
 TRIAL_STEPS = [Step(ACCESS, _without_colleagues(build_own_resources))]
 """The steps that install staged keys for a test login.
 
-They touch only root and the login user. An unwritable file in another account would otherwise stop the rotation, and
-keep the old keys in use.
+These steps touch only root and the login user. Otherwise an unwritable file in another account would stop the rotation,
+and the old keys would stay in use.
 """
 REMOVAL_STEPS = [Step(ACCESS, _purge_revoked_only)]
 
 
 class PushKeys(Operation[Plan, Outcome]):
-    """Installs the cluster's keys on the hosts, and creates them first if there are none.
+    """Installs the cluster's keys on the hosts, and creates the keys first if they do not exist.
 
-    If this machine's operator's key came with an import or has been revoked, the machine gets a new key of its own.
+    If this machine's operator key has been revoked, or was copied from another machine by `mesosctl state import`, this
+    machine gets a new operator key.
     """
 
     action = "keys push"
@@ -113,10 +115,10 @@ class PushKeys(Operation[Plan, Outcome]):
 
 
 def _replaces_key(context: ClusterReader) -> bool:
-    """Return whether `keys push` will give this machine a new operator's key.
+    """Return whether `keys push` will give this machine a new operator key.
 
-    That happens if the current key came with an import or has been revoked. All hosts must be selected, because the old
-    key is given up only once every host accepts the new one.
+    That happens if the current key was imported from another machine or has been revoked. All hosts must be selected
+    too, because the old key is given up only when every host accepts the new key.
     """
     return context.is_whole and key_files.needs_own_key(context.cluster)
 
@@ -138,17 +140,19 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         return [require_all_hosts_selected("keys are rotated on all hosts at once")]
 
     def plan(self, context: ClusterReader) -> Plan:
+        # A "borrowed" key was copied from another machine by `mesosctl state import`.
         if key_files.is_borrowed(context.cluster):
             context.events.warn(
                 "warning: the operator's key came with an import, so the machine that exported it will lose it too"
             )
         old = context.cluster.keys
-        # The keys in `replaced`, one on each line, are removed from the hosts.
+        # `replaced` lists the keys to remove from the hosts, one on each line.
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _plan_key_change(context, replace(key_files.PLACEHOLDER_KEYS, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
-        # Marathon cannot be asked about the apps afterwards, because the login to its hosts changes.
+        # Skip the usual final check that the apps still work. Marathon cannot be asked afterwards, because the SSH
+        # login to its hosts changes.
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
@@ -191,13 +195,13 @@ class RevokeOperator(Operation[Plan, Outcome]):
 def _report_key_locations(context: ClusterReader, keys: Keys, key: str) -> None:
     """Search the hosts for `key`, and print a note for each file that contains it.
 
-    If no host has the key and it was not revoked before, print a warning, because the user may have given the wrong
-    key. `keys` are the cluster's keys as they will be after the revocation.
+    If no host has the key and it was not revoked before, print a warning, because the operator may have given the wrong
+    key. `keys_after_revocation` are the cluster's keys as they will be once `key` is revoked.
     """
     hosts_by_place: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     for place in revocation.search_hosts(context.on(*reached), keys).places:
-        # A "place" is a line in an authorized_keys file. mesosctl writes only between its own marker lines ("blocks").
+        # mesosctl writes only between its own marker lines in authorized_keys. Such a section is called a "block".
         if place.key == key:
             outside = ", outside mesosctl's blocks" if place.section is Section.OUTSIDE else ""
             hosts_by_place.setdefault(f"{place.file}{outside}, for {place.account}", []).append(place.host)
@@ -226,7 +230,10 @@ def _warn_of_other_access(context: ClusterReader) -> None:
 
 @dataclass
 class RevokeKeys(Operation[Plan, Outcome]):
-    """Removes the operator's key and the nodes' key from the hosts, and from this machine once no host has them."""
+    """Removes this machine's operator key and the node key from the hosts.
+
+    If that succeeds on all hosts of the cluster, the key files on this machine are deleted too.
+    """
 
     action = "keys revoke"
 
@@ -252,9 +259,9 @@ class RevokeKeys(Operation[Plan, Outcome]):
 
 
 def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
-    """Return the selected hosts that this machine could not log in to without the operator's key.
+    """Return the selected hosts that would refuse a login from this machine without the operator key.
 
-    This is found out by trying to log in without it.
+    To find out, try to log in to each host without that key.
     """
     if not ClusterState(context.cluster.state_dir).operator_key.exists():
         return frozenset()
@@ -265,16 +272,16 @@ def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
 
 
 def _plan_key_change(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
-    """Return the plan, with diffs, of applying `steps` with these keys.
+    """Return the plan for applying `steps` with these keys. The plan includes diffs.
 
-    The plan always counts as a change, because this machine's key files may have to change even if no host does.
+    The plan always counts as a change, because this machine's key files may have to change even if no host changes.
     """
     context_with_diffs = replace(context.with_keys(keys), diff=True)
     return replace(plan_steps(context_with_diffs, steps, question=""), changes_this_machine=True)
 
 
 def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
-    """Install the keys, and then log in to every host with only the staged operator's key.
+    """Install the keys, and then test the staged operator key by logging in to every host with that key alone.
 
     Failed logins are added to the returned report.
     """

@@ -1,8 +1,10 @@
 """Checks that revoking an SSH key has worked: every host was reached, and none accepts a revoked key any more.
 
 `keys.py` calls this module after `mesosctl keys revoke` and `keys rotate`. mesosctl deletes keys only from its own
-marked blocks in authorized_keys files, so a copy of a key elsewhere may still be accepted. Such hosts are reported as
-failed. A `KeyOccurrence` is one occurrence of a key: its host, account and file.
+marked blocks in authorized_keys files. A host may therefore still accept a key that somebody has copied elsewhere, and
+such a host is reported as failed.
+
+Throughout, `new_keys` describes the cluster's SSH keys after the revocation, including the list of revoked keys.
 """
 
 from __future__ import annotations
@@ -24,16 +26,16 @@ KEY_UNCHECKED = "key-unchecked"
 
 
 def search_hosts(context: ClusterReader, keys: Keys) -> KeySearch:
-    """Search the selected hosts for the keys that count as revoked once the cluster's keys are `keys`."""
+    """Search all accounts on the selected hosts for the revoked keys."""
     with context.open_run() as run:
         return search_accounts(run, _format_revoked_keys(context, keys))
 
 
 def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> None:
-    """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept one.
+    """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept such a key.
 
-    That includes hosts on which not all accounts could be searched, and members of the cluster that the inventory
-    lacks.
+    A host also fails if some of its accounts could not be searched, or if it belongs to the cluster but is missing from
+    the inventory.
     """
     if report.interrupted:
         return
@@ -54,13 +56,14 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
         else:
             report.hosts[name].failure = key_search.failures.get(name)
 
-    # These hosts have an AuthorizedKeysCommand, whose keys cannot be searched.
+    # On these hosts, sshd also gets keys from an AuthorizedKeysCommand. Such keys cannot be searched.
     for name, command in key_search.commands.items():
         report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
     _report_skipped_hosts(context, report)
 
 
 def _format_revoked_keys(context: ClusterReader, keys: Keys) -> str:
+    """Return the revoked public keys, one on each line."""
     return list_revoked_keys(replace(context.cluster, keys=keys))
 
 
@@ -82,10 +85,10 @@ def _make_unsearched_failure(accounts: Sequence[str]) -> HostFailure:
 
 
 def _report_skipped_hosts(context: ClusterReader, report: Report) -> None:
-    """Report the hosts that the run did not contact, where the revoked keys therefore still work.
+    """Report the hosts that were not contacted, on which the revoked keys therefore still work.
 
-    Hosts outside --limit get only a warning, because the operator chose to skip them. Members of the cluster that are
-    missing from an outdated inventory count as failures.
+    If --limit excludes some hosts, only print a warning, because the operator chose to skip them. Otherwise, add a
+    failure for each host that belongs to the cluster but is missing from the inventory, which must be outdated.
     """
     if not context.is_whole:
         left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]
