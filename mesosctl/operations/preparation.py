@@ -38,7 +38,7 @@ def prepare_cluster_for_run(
     If `makes_ssh_keys` is false, no SSH keys are generated, and only the cluster's existing keys are installed.
     """
     cluster, facts = survey.cluster, survey.all_facts
-    configures = not _CONFIGURING_COMPONENTS.isdisjoint(components)
+    writes_configuration = not _CONFIGURING_COMPONENTS.isdisjoint(components)
 
     if store and "zookeeper_package" in components:
         # Imported only when needed, because it loads all the code for downloads.
@@ -47,7 +47,7 @@ def prepare_cluster_for_run(
         tarball.ensure_pinned(cluster, survey.facts)  # Downloads ZooKeeper, if a host needs the tarball.
 
     # `cluster.vault` holds the certificates and passwords of a cluster with `secure: true`.
-    hosts_get_secrets = configures and cluster.vault and survey.facts
+    hosts_get_secrets = writes_configuration and cluster.vault and survey.facts
     if store and hosts_get_secrets:
         vault.store_vault(cluster)
     if store and components:
@@ -65,7 +65,7 @@ def prepare_cluster_for_run(
         cluster = bundled.attach_bundles(cluster, survey.facts)
 
     # `survey.servers` is None if the servers outside the run were not contacted. Their phases are then unknown.
-    if configures and survey.servers is not None:
+    if writes_configuration and survey.servers is not None:
         cluster = _keep_current_phases(cluster, survey, components)
 
     # Marathon uses its "secret keys" to encrypt the secrets of apps.

@@ -38,22 +38,24 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     if not context.cluster.proxy.configured:
         return
 
-    reached = list_reached_hosts(context)
-    previous = find_previous_proxies(context)
-    settings = {context.facts[host.name].proxy_files.settings for host in reached}
-    changes_exceptions = any(proxy_present.has_other_exceptions(context.cluster, text) for text in settings)
-    if not (always or previous or changes_exceptions):
+    reached_hosts = list_reached_hosts(context)
+    previous_proxies = find_previous_proxies(context)
+    current_settings = {context.facts[host.name].proxy_files.settings for host in reached_hosts}
+    changes_no_proxy = any(proxy_present.has_other_exceptions(context.cluster, text) for text in current_settings)
+    if not (always or previous_proxies or changes_no_proxy):
         return
 
-    with context.on(*reached).open_run() as run:
+    with context.on(*reached_hosts).open_run() as run:
         trials = proxy_trial.gather(run)
 
     # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list also
     # changes when a host is removed, and an expired proxy password must not prevent the removal.
-    if always or previous:
+    if always or previous_proxies:
         problems = list(_find_unusable(trials))
         is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
-        if is_unreachable and not any(_is_usable(context.on(*hosts), proxy) for proxy, hosts in previous.items()):
+        if is_unreachable and not any(
+            _is_usable(context.on(*hosts), proxy) for proxy, hosts in previous_proxies.items()
+        ):
             # No previous proxy works either, so nothing would get worse.
             problems = [problem for problem in problems if problem.id != UNREACHABLE]
         refuse(problems, context.accepted, command=command)

@@ -237,8 +237,8 @@ def _survey_hosts(
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]
 
-    lost = operation.list_lost_hosts()
-    context.gather_facts(hosts, [host for host in other_hosts_to_ask if host.name not in lost], lock=lock)
+    lost_hosts = operation.list_lost_hosts()
+    context.gather_facts(hosts, [host for host in other_hosts_to_ask if host.name not in lost_hosts], lock=lock)
 
 
 def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> ClusterReader:

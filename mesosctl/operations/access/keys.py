@@ -192,25 +192,27 @@ class RevokeOperator(Operation[Plan, Outcome]):
         )
 
 
-def _report_key_locations(context: ClusterReader, keys: Keys, key: str) -> None:
+def _report_key_locations(context: ClusterReader, keys_after_revocation: Keys, key: str) -> None:
     """Search the hosts for `key`, and print a note for each file that contains it.
 
     If no host has the key and it was not revoked before, print a warning, because the operator may have given the wrong
     key. `keys_after_revocation` are the cluster's keys as they will be once `key` is revoked.
     """
-    hosts_by_place: dict[str, list[str]] = {}
+    hosts_by_location: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
-    for place in revocation.search_hosts(context.on(*reached), keys).places:
+    for occurrence in revocation.search_hosts(context.on(*reached), keys_after_revocation).places:
         # mesosctl writes only between its own marker lines in authorized_keys. Such a section is called a "block".
-        if place.key == key:
-            outside = ", outside mesosctl's blocks" if place.section is Section.OUTSIDE else ""
-            hosts_by_place.setdefault(f"{place.file}{outside}, for {place.account}", []).append(place.host)
+        if occurrence.key == key:
+            outside = ", outside mesosctl's blocks" if occurrence.section is Section.OUTSIDE else ""
+            hosts_by_location.setdefault(f"{occurrence.file}{outside}, for {occurrence.account}", []).append(
+                occurrence.host
+            )
 
-    for where, hosts in hosts_by_place.items():
-        context.events.warn(f"note: the key is in {where}: {host_list(dict.fromkeys(hosts), 60)}")
+    for location, hosts in hosts_by_location.items():
+        context.events.warn(f"note: the key is in {location}: {host_list(dict.fromkeys(hosts), 60)}")
 
     was_revoked = key in map(extract_key, list_revoked_keys(context.cluster).splitlines())
-    if not hosts_by_place and not was_revoked:
+    if not hosts_by_location and not was_revoked:
         context.events.warn("warning: none of the hosts that answered has this key; `mesosctl keys show` lists theirs")
 
 

@@ -25,13 +25,13 @@ KEY_ACCEPTED = "key-accepted"
 KEY_UNCHECKED = "key-unchecked"
 
 
-def search_hosts(context: ClusterReader, keys: Keys) -> KeySearch:
+def search_hosts(context: ClusterReader, new_keys: Keys) -> KeySearch:
     """Search all accounts on the selected hosts for the revoked keys."""
     with context.open_run() as run:
-        return search_accounts(run, _format_revoked_keys(context, keys))
+        return search_accounts(run, _format_revoked_keys(context, new_keys))
 
 
-def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> None:
+def confirm_revocation(context: ClusterReader, new_keys: Keys, report: Report) -> None:
     """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept such a key.
 
     A host also fails if some of its accounts could not be searched, or if it belongs to the cluster but is missing from
@@ -41,16 +41,16 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
         return
 
     updated_hosts = [host for host in context.limit.hosts if host.name not in report.failures]
-    key_search = search_hosts(context.with_keys(keys).on(*updated_hosts), keys)
-    revoked = {extract_key(line) for line in _format_revoked_keys(context, keys).splitlines()}
-    accepted_places: dict[str, list[KeyOccurrence]] = {}
-    for place in key_search.places:
-        if place.is_accepted and place.key in revoked:
-            accepted_places.setdefault(place.host, []).append(place)
+    key_search = search_hosts(context.with_keys(new_keys).on(*updated_hosts), new_keys)
+    revoked = {extract_key(line) for line in _format_revoked_keys(context, new_keys).splitlines()}
+    accepted_by_host: dict[str, list[KeyOccurrence]] = {}
+    for occurrence in key_search.places:
+        if occurrence.is_accepted and occurrence.key in revoked:
+            accepted_by_host.setdefault(occurrence.host, []).append(occurrence)
 
     for name in (host.name for host in updated_hosts):
-        if name in accepted_places:
-            report.hosts[name].failure = _make_still_accepted_failure(accepted_places[name])
+        if name in accepted_by_host:
+            report.hosts[name].failure = _make_still_accepted_failure(accepted_by_host[name])
         elif name in key_search.unsearched:
             report.hosts[name].failure = _make_unsearched_failure(key_search.unsearched[name])
         else:
@@ -62,13 +62,13 @@ def confirm_revocation(context: ClusterReader, keys: Keys, report: Report) -> No
     _report_skipped_hosts(context, report)
 
 
-def _format_revoked_keys(context: ClusterReader, keys: Keys) -> str:
+def _format_revoked_keys(context: ClusterReader, new_keys: Keys) -> str:
     """Return the revoked public keys, one on each line."""
-    return list_revoked_keys(replace(context.cluster, keys=keys))
+    return list_revoked_keys(replace(context.cluster, keys=new_keys))
 
 
-def _make_still_accepted_failure(places: Sequence[KeyOccurrence]) -> HostFailure:
-    where = dict.fromkeys(f"{place.file}, for {place.account}" for place in places)
+def _make_still_accepted_failure(occurrences: Sequence[KeyOccurrence]) -> HostFailure:
+    where = dict.fromkeys(f"{occurrence.file}, for {occurrence.account}" for occurrence in occurrences)
     return HostFailure(
         cause=KEY_ACCEPTED,
         message=f"a revoked key is still accepted outside mesosctl's blocks: in {'; in '.join(where)}",
