@@ -1,7 +1,7 @@
 """Declares the command-line flags of this project's Marathon server, and parses them with Marathon's own syntax.
 
-Names and defaults are those of the original Marathon 1.5 (its command-line-flags.md). Durations are in milliseconds,
-except for `failover_timeout`, which is in seconds.
+Names and defaults follow the original Marathon 1.5 (its command-line-flags.md). Durations are in milliseconds, except
+for `failover_timeout` and `draining_seconds`.
 
 A flag is written `--name value` or `--name=value`. A switch (a boolean flag) is turned on with `--name`, and off with
 `--disable_name`. The environment variable `MARATHON_NAME` sets the flag `--name`. For a switch, an empty variable means
@@ -32,9 +32,10 @@ from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
 ENVIRONMENT_PREFIX = "MARATHON_"
 _APP_VARIABLE_PREFIX = "MARATHON_APP_"
-"""Variables with this prefix are ignored.
+"""Variables with this prefix are not read as flags.
 
-Marathon sets them for every app that it starts, and this process may itself be an app of another Marathon.
+Marathon sets such variables for every app that it starts. This process may itself be an app of another Marathon, and
+must not reject them as unknown flags.
 """
 _DISABLE_PREFIX = "disable_"
 
@@ -78,6 +79,7 @@ def _parse_environment(
 
         name, value = _look_up_flag(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
+        # `value` is already "false" for MARATHON_DISABLE_NAME. Otherwise it comes from the variable.
         if value is None and text:
             value = text
         elif value is None and declaration.kind.is_switch:
@@ -100,6 +102,7 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 
         written_name, equals, text = argument.removeprefix("--").partition("=")
         name, value = _look_up_flag(declared, written_name, f"--{written_name}")
+        # `value` is already "false" for --disable_name, and None for every other spelling.
         if equals and value is not None:
             raise FlagError(f"--{written_name} takes no value")
 
@@ -117,8 +120,8 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin: str) -> tuple[str, str | None]:
     """Return the declared name of a flag, and the value that its spelling implies.
 
-    That value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag. The message
-    quotes `origin`, which is the variable or argument that the name came from.
+    The implied value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag. `origin`
+    is the variable or argument in which the name was written, and is only used in that error.
     """
     if written_name in declared:
         return declared[written_name].name, None
@@ -129,8 +132,9 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin
 
 
 # The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that no user
-# will miss, and `unsupported` flags that ask for something that this server does not do. Both take the reason first,
-# then the names of flags without a default, and then the other flags as `name="default"`.
+# will miss. `unsupported` declares flags that ask for a feature which this server lacks. Both take the reason first,
+# then the names of flags without a default, and then the other flags as `name="default"`. The form `*("a", "b")` only
+# keeps several names on one line.
 _IGNORED_FLAGS = {
     **harmless(
         "it tunes threads, queues, caches or internal time limits of Marathon on the JVM",
@@ -247,6 +251,7 @@ class MarathonFlags(Flags):
     """
 
     STYLE = MarathonStyle()
+    # The flags, and the values of `--enable_features`, that are accepted but have no effect.
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _IGNORED_FLAGS
     ACCEPTED_VALUES: ClassVar[Mapping[str, Mapping[str, IgnoredFlag]]] = {"enable_features": _IGNORED_FEATURES}
     ACCEPTED_SWITCHES = frozenset(

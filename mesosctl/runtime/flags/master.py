@@ -31,7 +31,7 @@ from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.master_limits import MASTER_LIMITS
 
 # The flags of Apache's master that are accepted but have no effect here. `harmless` declares flags that no user will
-# miss, and `unsupported` flags that ask for something that this master does not do. Both take the reason first, then
+# miss. `unsupported` declares flags that ask for a feature which this master lacks. Both take the reason first, then
 # the names of flags without a default, and then the other flags as `name="default"`.
 _IGNORED_FLAGS = {
     **COMMON_IGNORED_FLAGS,
@@ -64,6 +64,7 @@ class MasterFlags(MesosFlags):
     """
 
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = _IGNORED_FLAGS
+    """The flags that are accepted but have no effect."""
     OLDER: ClassVar[Mapping[str, str]] = {
         "authenticate": "authenticate_frameworks",
         "authenticate_http": "authenticate_http_readwrite",

@@ -1,9 +1,9 @@
-"""Parses flags with the syntax and error messages of Apache Mesos, and declares those that master and agent share.
+"""Parses flags with the syntax and error messages of Apache Mesos, and declares the flags common to master and agent.
 
-A flag is written `--name=value` or `--name value`, and a switch `--name` or `--no-name`. The environment variable
-`MESOS_NAME` also sets a flag, with the name in upper or lower case, but the command line takes precedence. A value of
-the form `file:///path` is read from that file. An unknown flag is an error, while an unknown variable only causes a
-warning.
+A flag is written `--name=value` or `--name value`. A switch (a boolean flag) is written `--name` or `--no-name`. The
+environment variable `MESOS_NAME` also sets a flag, with the name in upper or lower case, but the command line takes
+precedence. A value of the form `file:///path` is read from that file. An unknown flag is an error, while an unknown
+variable only causes a warning.
 """
 
 from __future__ import annotations
@@ -28,8 +28,9 @@ COMMON_IGNORED_FLAGS = {
 }
 """The flags of both Apache's master and its agent that are accepted but have no effect in this implementation.
 
-`harmless` declares flags that no user will miss, and `unsupported` flags that ask for something that will not happen.
-Both take the reason first, then the names of flags without a default, and then the other flags as `name="default"`.
+`harmless` declares flags that no user will miss. `unsupported` declares flags that ask for a feature which this
+implementation lacks. Both take the reason first, then the names of flags without a default, and then the other flags as
+`name="default"`.
 """
 
 
@@ -90,7 +91,8 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 def _split_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str | None]]:
     """Yield each flag's name as it was written, in lower case, and its value or None. Stops at `--`.
 
-    A flag without `=` takes the next argument as its value, unless it is a switch or that argument begins with `--`.
+    A flag without `=` takes the next argument as its value. The exceptions are a switch, and a next argument that
+    begins with `--`.
     """
     indexes = iter(range(len(arguments)))
     for index in indexes:
@@ -102,7 +104,7 @@ def _split_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 
         name, equals, text = argument.removeprefix("--").partition("=")
         name = name.lower()
-        # After the last argument, "--" stands for the missing next one, because it is never taken as a value.
+        # If there is no next argument, "--" serves as a placeholder, because it is never taken as a value.
         next_argument = arguments[index + 1] if index + 1 < len(arguments) else "--"
         if equals:
             yield name, text
@@ -129,6 +131,7 @@ def _resolve_value_text(declaration: Declaration, text: str | None, negated: boo
     Raises FlagError if a flag that is not boolean is written like a switch, or if `--no-name` has a value.
     """
     name = declaration.name
+    # An ignored flag is declared as text, so only its default shows that it is boolean.
     is_boolean = declaration.kind.is_switch or declaration.default in ("true", "false")
     if negated and not is_boolean:
         raise FlagError(f"Failed to load non-boolean flag '{name}' via 'no-{name}'")
@@ -163,7 +166,7 @@ class MesosFlags(Flags):
     logging_level: str = flag(TEXT, "INFO", "Lowest level to log: INFO, WARNING or ERROR.")
     quiet: bool = flag(SWITCH, "false", "Do not log to standard error.")
 
-    # The master and the agent each declare these, with their own help texts and defaults.
+    # The master and the agent each declare the following flags, with their own help texts and defaults.
     advertise_ip: str | None
     advertise_port: int | None
     hostname: str | None
@@ -171,7 +174,7 @@ class MesosFlags(Flags):
     port: int
 
     def address(self) -> ServerAddress:
-        """Return the address to listen on, and the one to advertise. Raises OSError."""
+        """Return the address to listen on and the address to advertise, in one object. Raises OSError."""
         return resolve_server_address(
             self.ip,
             self.port,

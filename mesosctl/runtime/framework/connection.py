@@ -1,8 +1,8 @@
 """The HTTP connection of a Mesos scheduler to a master, built on aiohttp.
 
-In Mesos' v1 scheduler API, a scheduler posts a SUBSCRIBE call, and the response stays open as a stream of events. That
-is the subscription. Every other call is a separate request that carries the stream's id. `scheduler.Scheduler` uses
-this module, and decides which master to connect to and when to try again.
+In Mesos' v1 scheduler API, a scheduler posts a SUBSCRIBE call, and the response stays open as a stream of events. This
+open stream is called the subscription. Every other call is a separate request that carries the stream's id.
+`scheduler.Scheduler` uses this module, and decides which master to connect to and when to try again.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ CALL_SECONDS = 60.0
 MAX_REDIRECTS = 3
 
 _LOST_SUBSCRIPTION_TEXTS = ("Framework cannot be found", "stream ID")
-"""Parts of the messages that a master sends, with status 400, for a call whose subscription has ended."""
+"""Texts that identify a master's response (with status 400) to a call whose subscription has ended."""
 
 
 class LostError(ConnectionError):
@@ -51,7 +51,9 @@ class MasterConnection:
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
         """Create the HTTP session. `tls` holds the client's TLS settings, or is None if TLS is not configured."""
         self._tls_choice = TlsChoice(tls)
-        """Chooses between HTTPS and plain HTTP for each master."""
+        """Chooses between HTTPS and plain HTTP for each master. After a failed request, it probes which of the two the
+        master speaks.
+        """
         self._has_credential_without_tls = credential is not None and tls is None
         self._has_warned = False
 
@@ -86,9 +88,11 @@ class MasterConnection:
     async def subscribe(self, master: str, call: Call, *, is_elected: bool) -> AsyncGenerator[Event, None]:
         """Subscribe at `master` (host:port), and yield its events until the stream ends.
 
-        `is_elected` means that ZooKeeper lists this master as the leader. A redirect to another master is followed only
-        if `is_elected` is not set. An elected master that redirects has not noticed its election yet, and points to the
-        former leader, which may hang. This method raises LostError in that case.
+        A master that does not lead redirects to the leader, and the redirect is normally followed.
+
+        `is_elected` means that ZooKeeper lists `master` as the leader. If such a master redirects, it has not noticed
+        its election yet and points to the former leader. The former leader may hang, so this method raises LostError
+        instead of following the redirect.
         """
         url = URL(f"http://{master}{PATH}")
         body = encode(call, self._media_type)
@@ -140,8 +144,9 @@ class MasterConnection:
     async def _choose_tls(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
 
-        A scheduler that has a credential but no TLS settings uses HTTPS without verification where the master offers
-        it, and logs a warning once. Its secret is sent in clear text only to a master that accepts nothing else.
+        A scheduler may have a credential but no TLS settings. To protect the credential, it still uses HTTPS if the
+        master offers HTTPS. The certificate cannot be verified then, and a warning is logged once. The credential is
+        sent in clear text only if the master accepts nothing but plain HTTP.
         """
         if not self._has_credential_without_tls:
             return await self._tls_choice.choose_settings(host, port)
@@ -168,17 +173,17 @@ class MasterConnection:
         context = tls.context if tls else True
         try:
             return await self._session.post(url, data=body, headers=headers, allow_redirects=False, ssl=context)
-        # No connection was made, so the error is passed on without a new choice between HTTPS and HTTP.
+        # A failure to connect says nothing about the choice between HTTPS and HTTP, so it is not recorded.
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            # The request may have failed because HTTP was sent to an HTTPS port, or the reverse. So probe the master
-            # before the next connection.
+            # The request may have failed because HTTP was sent to an HTTPS port, or the reverse. Recording the failure
+            # makes the next connection probe the master's protocol first.
             self._tls_choice.record_failure()
             raise
 
     def give_up(self) -> None:
-        """Make all unanswered calls fail at once, so that a hanging master does not delay calls to the next one."""
+        """Make all unanswered calls fail at once, so that a hanging master does not delay calls to its successor."""
         for timeout in self._call_timeouts:
             if not timeout.expired():
                 timeout.reschedule(0)

@@ -79,8 +79,8 @@ class Commands:
         async for event in self._scheduler:
             match event:
                 case Event.Subscribed():
-                    # A launch that was sent just before the connection was lost may not have arrived, so ask the
-                    # master.
+                    # A launch may have been lost together with the previous connection. So ask the master for the state
+                    # of all launched tasks.
                     launched = [job for job in self._jobs if job.agent_id and not job.done]
                     await self._scheduler.reconcile((job.task_id, job.agent_id) for job in launched)
                 case Event.Offers(offers=offers):
@@ -89,11 +89,12 @@ class Commands:
                 case Event.Update(status=status):
                     await self._handle_status(status)
             if all(job.done for job in self._jobs):
+                # Removing the framework also ends this loop.
                 await self._scheduler.teardown()
         return all(job.state is TaskState.TASK_FINISHED for job in self._jobs)
 
     async def _use_offer(self, offer: Offer) -> None:
-        """Launch as many waiting commands as fit into an offer, or decline the offer if none does."""
+        """Launch as many waiting commands as fit into an offer, or decline the offer if no command fits."""
         available = {name: _sum_resource(offer, name) for name in NEEDS}
         tasks = []
         for job in self._jobs:

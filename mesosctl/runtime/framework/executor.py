@@ -9,8 +9,8 @@ update until it is acknowledged:
                 case Event.Launch(task=task):
                     executor.update(TaskStatus(task_id=task.task_id, state=TaskState.TASK_RUNNING))
 
-If the framework uses checkpointing, the executor survives a restart of the agent. It waits for the agent for as long
-as the agent's recovery timeout.
+If the framework uses checkpointing, the executor survives a restart of the agent. It tries to reconnect until the
+agent's `--recovery_timeout` has passed.
 """
 
 from __future__ import annotations
@@ -56,10 +56,14 @@ class Executor:
         Raises KeyError or ValueError if the environment was not set up by an agent.
         """
         self._link = AgentLink(environment)
+        """The HTTP connection to the agent. It reconnects by itself, and calls back into this object."""
         self._status_updates = Reports(self._link.identity, LoopClock(), self._link.send)
         """Sends the status updates, and keeps each until the agent has acknowledged it."""
         self._unacknowledged_tasks: dict[str, TaskInfo] = {}
-        """The tasks of which no status has been acknowledged yet, by id. Every SUBSCRIBE call lists them."""
+        """The launched tasks, by id, until their first status is acknowledged.
+
+        Every SUBSCRIBE call lists these tasks, as Mesos' executor API requires.
+        """
         self._events: deque[Received] = deque()
         self._arrived = asyncio.Event()
         """Set when an event or an acknowledgement has arrived."""
@@ -107,7 +111,7 @@ class Executor:
         return self._status_updates.make_subscribe_call(self._unacknowledged_tasks.values())
 
     def event(self, event: Event) -> None:
-        """Handle an event from the agent, and queue it for the user's code if it concerns that code."""
+        """Handle an event from the agent. Events of the types in `Received` are queued for the user's code."""
         match event.type:
             case Event.Type.LAUNCH if event.launch:
                 self._unacknowledged_tasks[event.launch.task.task_id.value] = event.launch.task
@@ -130,7 +134,7 @@ class Executor:
                     self._queue_event(payload)
 
     def disconnected(self) -> None:
-        """Do nothing when the connection is lost: tasks keep running, and statuses are kept until it is back."""
+        """Do nothing when the connection is lost. Tasks keep running, and statuses are sent after the reconnection."""
 
     def abandoned(self) -> None:
         """Queue the final `Shutdown` event, because the agent has asked for a shutdown or is gone for good."""

@@ -1,8 +1,9 @@
-"""Explicit task reconciliation for a scheduler: asks the master for the state of tasks until each has an answer.
+"""Explicit task reconciliation for a scheduler: asks the master for the state of tasks until it has reported on each.
 
-The question is repeated at growing intervals, as docs/reconciliation.md of Apache Mesos recommends. Answers may be
-missing for a while, for example until the agents have reregistered with a new master. `session.Session` uses this
-module, which does no I/O.
+The request is repeated at growing intervals, as docs/reconciliation.md of Apache Mesos recommends. The master may be
+unable to answer for a while, for example after a failover, until the agents have reregistered.
+
+`session.Session` uses this module. The module does no I/O.
 """
 
 from __future__ import annotations
@@ -18,13 +19,14 @@ FIRST_SECONDS = 5.0
 MAX_SECONDS = 300.0
 
 Asked = Call.Reconcile.Task
+"""One entry of a RECONCILE call: the id of a task, and the id of its agent if that is known."""
 
 
 class Reconciliation:
     """Tracks the tasks whose state is in question, and repeats the RECONCILE call for them."""
 
     def __init__(self, clock: Clock, ask: Callable[[tuple[Asked, ...]], None]) -> None:
-        """Start without tasks, and disconnected. `ask` must send a RECONCILE call for the tasks that it is given."""
+        """Start disconnected and without tasks. `ask` is a callback that sends a RECONCILE call for the given tasks."""
         self._clock = clock
         self._ask = ask
         self._tasks: dict[TaskID, AgentID | None] = {}

@@ -8,8 +8,8 @@
                 case Event.Offers(offers=offers):
                     await scheduler.accept(offers, tasks)
 
-As always with Mesos, a call may get lost. The methods that send one return True if a master accepted it. Status updates
-report what became of a task, and `reconcile` asks for updates that are missing.
+As always with Mesos, a call may get lost. So methods such as `accept` and `kill` return whether a master accepted the
+call. Status updates report what became of a task, and `reconcile` asks for updates that are missing.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ MAX_RETRY_SECONDS = 15.0
 NEW_LEADER_RETRY_SECONDS = 0.05
 """The longest wait before the first retry with a newly elected leader.
 
-The wait is short, because the first attempt often fails only since the master has not noticed its election yet.
+The first attempt to subscribe often fails only because the master has not noticed its election yet. A retry a moment
+later usually succeeds.
 """
 
 _Type = Call.Type
@@ -60,21 +61,22 @@ _TRANSIENT_ERRORS = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
 class Scheduler:
     """A framework's connection to the Mesos masters.
 
-    Entering it with `async with` subscribes in the background. Iterating over it yields the events, and may raise
-    AbortedError or RefusedError. Leaving it closes the connection, but the framework stays registered for its
-    `failover_timeout`. Call `teardown` to remove the framework at once.
+    `async with` starts subscribing in the background. `async for` yields the events. It raises AbortedError if the
+    master sends an ERROR event, and RefusedError if the master rejects the subscription. At the end of the `with` block
+    the connection is closed, but the framework stays registered for its `failover_timeout`. Call `teardown` to remove
+    the framework at once.
 
     Arguments:
     - `master` is host:port, zk://… or file://….
     - `info` describes the framework. Set `info.id` to continue as an existing framework.
-    - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has none.
-    - `tls` makes the connection use HTTPS. It is an SSL context, or a `mesosctl.runtime.tls.Client`, which wraps a
-      context and has more settings. Without `tls`, a credential is still sent by HTTPS if the master offers that, but
-      the master is not verified, and a warning is logged.
+    - `credential` is sent by HTTP basic authentication. Its principal is used if `info` has no principal.
+    - `tls` makes the connection use HTTPS. Pass an SSL context, or a `mesosctl.runtime.tls.Client` for more settings.
+      Without `tls`, a credential is still sent by HTTPS if the master offers HTTPS. The master is then not verified,
+      and a warning is logged.
     - With `acknowledge`, each status update is acknowledged when the next event is requested.
-    - `guard` is awaited before every subscription and call. It is for schedulers that run as several replicas and elect
-      a leader. It should block until this replica is sure that it leads. Otherwise a former leader could subscribe,
-      and the master would disconnect the new leader.
+    - `guard` is for schedulers that run as several replicas and elect one as the active replica. It is awaited before
+      every subscription and call, and should block until this replica is sure to be active. Otherwise a replaced
+      replica could subscribe, and the master would disconnect the active replica.
     """
 
     def __init__(
@@ -99,6 +101,7 @@ class Scheduler:
         self._guard = guard
 
         self._session = Session(info, LoopClock(), self)
+        """The state that outlasts a connection, such as the framework's id. It also watches the master's heartbeats."""
         self._backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         self._connection: MasterConnection
 
@@ -126,7 +129,7 @@ class Scheduler:
 
     @property
     def framework_id(self) -> FrameworkID | None:
-        """None until the first `Event.Subscribed` of a new framework."""
+        """The framework's id. For a new framework it is None until the first `Event.Subscribed`."""
         return self._session.framework_id
 
     @property
@@ -203,8 +206,8 @@ class Scheduler:
                 self.reconnect(f"A call failed: {_describe_error(error)}")
             was_accepted = False
 
-        # The session remembers suppressed roles and the framework's info for later subscriptions, even if the call was
-        # lost.
+        # Record the call even if it was lost. If it suppresses roles or changes the framework's info, the next
+        # subscription repeats that change.
         self._session.called(call)
         return was_accepted
 
@@ -253,9 +256,9 @@ class Scheduler:
         return await self.call(Call(type=_Type.ACKNOWLEDGE, acknowledge=acknowledge))
 
     async def reconcile(self, tasks: Iterable[tuple[TaskID, AgentID | None]] | None = None) -> None:
-        """Ask for the state of the given tasks, repeatedly until an update of each has arrived.
+        """Ask for the state of the given tasks, and keep asking until an update has arrived for each task.
 
-        If `tasks` is None, ask once for all tasks that the master knows and that have not ended.
+        If `tasks` is None, ask only once, for all of the framework's active tasks that the master knows.
         """
         if tasks is None:
             await self.call(Call(type=_Type.RECONCILE, reconcile=Call.Reconcile()))
@@ -285,7 +288,7 @@ class Scheduler:
         return was_accepted
 
     async def update_framework(self, info: FrameworkInfo, suppressed_roles: Iterable[str] = ()) -> bool:
-        """Replace the framework's info. Raises RefusedError if it changes a field that must stay the same."""
+        """Replace the framework's info. Raises RefusedError if the new info changes a field that must stay the same."""
         info = msgspec.structs.replace(info, id=self.framework_id)
         update = Call.UpdateFramework(info, tuple(suppressed_roles))
         return await self.call(Call(type=_Type.UPDATE_FRAMEWORK, update_framework=update))
@@ -312,7 +315,7 @@ class Scheduler:
             self._end_iteration(error)
 
     async def _stay_subscribed(self) -> None:
-        """Subscribe to the leading master, and do so again whenever the subscription ends."""
+        """Subscribe to the leading master, and subscribe again whenever the subscription ends."""
         while self._final_exception is None:
             self._leader_changed.clear()
             if self._leader is None:
@@ -346,7 +349,11 @@ class Scheduler:
                 self.reconnect("The leading master has changed" if leader else "No master leads")
 
     def _choose_address(self, leader: MasterInfo) -> str:
-        """Return a master's host:port, with its host name if a certificate must match that, and else its IP address."""
+        """Return the host:port at which to contact a master.
+
+        The host is normally an IP address. It is the master's host name if the TLS settings verify certificates by host
+        name.
+        """
         port = leader.address.port if leader.address else leader.port
         verifies_hostname = self._tls and not self._tls.by_address
         if verifies_hostname and leader.hostname:
@@ -374,10 +381,10 @@ class Scheduler:
         await self.call(call)
 
     def _handle_stream_end(self, stream: asyncio.Task[None]) -> None:
-        """Clean up after a subscription or an attempt to subscribe has ended, and queue a `Disconnected` event.
+        """Clean up after a subscription, or an attempt to subscribe, has ended.
 
-        The event is queued only if the framework was subscribed. If the stream ended with an error that another attempt
-        would not fix, that error is raised.
+        If the framework was subscribed, a `Disconnected` event is queued. If the stream ended with a permanent error,
+        that error is raised.
         """
         was_subscribed = self.subscribed
         self._session.disconnected()

@@ -1,8 +1,8 @@
 """The state that a Mesos scheduler keeps across its subscriptions to masters.
 
 A `Session` remembers the framework's id, its suppressed roles and the tasks being reconciled, so that a reconnection
-restores them. It also notices when a master's heartbeats stop. `scheduler.Scheduler` feeds it events and does the
-networking. This module is synchronous and does no I/O.
+restores them. It also notices when a master's heartbeats stop. This module is synchronous and does no I/O.
+`scheduler.Scheduler` does the networking, and passes the events to the session.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ Received = (
 
 
 class Outside(Protocol):
-    """The network operations that a session needs. `Scheduler` implements them."""
+    """The session's interface to the outside world, that is, to the network. `Scheduler` implements it."""
 
     def send(self, call: Call) -> None:
         """Make a call without waiting for its result."""
@@ -62,7 +62,9 @@ class Outside(Protocol):
 class Session:
     """The state of a scheduler across its connections.
 
-    For each connection, call `connecting` first, then `received` for every event, and finally `disconnected`.
+    The scheduler tells the session what happens. For each connection, it calls `connecting` first. It then calls
+    `received` for every event from the master, and `called` after every call to the master. Finally it calls
+    `disconnected`.
     """
 
     def __init__(self, info: FrameworkInfo, clock: Clock, outside: Outside) -> None:
@@ -80,7 +82,7 @@ class Session:
 
     @property
     def framework_id(self) -> FrameworkID | None:
-        """None until the master has assigned one."""
+        """The framework's id, or None until the master has assigned it."""
         return self.info.id
 
     @property
@@ -130,7 +132,7 @@ class Session:
             self._watchdog.cancel()
 
     def called(self, call: Call) -> None:
-        """Remember what a call changes about suppressed roles or the framework's info.
+        """Record a call that the scheduler has sent, if the call changes suppressed roles or the framework's info.
 
         Later subscriptions repeat these settings, so they take effect even if the call itself was lost.
         """
