@@ -1,9 +1,11 @@
 """Builds acls.json, the access control lists (ACLs) of the Mesos masters and agents.
 
-ACLs that the inventory gives take precedence. Without them, a secured cluster (one with a `vault` of generated
-passwords) with Apache Mesos gets generated ACLs. These approximate the kinds of accounts in the module `logins`: an
-agent's principal must not act as a framework, a framework's must not act as an agent, and neither may administer the
-cluster.
+If the inventory has ACLs, the file contains those. Otherwise mesosctl generates ACLs, but only for a secured cluster
+that runs Apache Mesos. (`cluster.vault` holds the generated passwords of a secured cluster, and is None in any other
+cluster.)
+
+The generated ACLs separate three kinds of accounts: agents, frameworks and administrators. An agent's principal must
+not act as a framework, a framework's principal must not act as an agent, and neither may administer the cluster.
 
 The format is described under "Authorization" in the documentation of Apache Mesos. The first rule that matches decides,
 and a rule whose object has the type NONE denies the action.
@@ -19,8 +21,9 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.mesos import logins
 
-# Each of these three tables has the actions of one kind of account, each with the ACL field that holds its objects.
-# Actions on containers are missing. Agents authorize those, and they do not know the restricted principals anyway.
+# Each table lists the actions of one kind of account, and maps an action to the ACL field for its objects. Actions on
+# containers need no rules: they are requested from agents, which do not accept the passwords of the restricted
+# principals.
 _AGENT_ACTIONS = {"register_agents": "agents"}
 _FRAMEWORK_ACTIONS = {
     "create_volumes": "roles",
@@ -61,7 +64,8 @@ def render_acls(cluster: Cluster) -> str:
     if not authentication:
         return ""
 
-    # mesosctl's own runtime enforces the kinds of accounts itself, and needs no generated ACLs.
+    # `logins.are_used` means a secured cluster with mesosctl's own implementation of Mesos. That implementation
+    # separates the kinds of accounts itself, and needs no generated ACLs.
     if logins.are_used(cluster):
         return _add_metrics_rule(authentication.acls) if authentication.acls else ""
     if authentication.acls or not cluster.vault:

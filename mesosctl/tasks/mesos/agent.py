@@ -1,8 +1,11 @@
 """Starts the Mesos agents, and describes them to commands such as `mesosctl status`, `doctor` and `reset`.
 
-Most of this module serves `status`. It builds the shell code that examines the agent on one host, parses the output
-into an `AgentState`, and derives problems from that. In the shell code, `tell KEY VALUE` prints a value for the parser.
-`COMPONENT`, at the end, is what the commands use.
+`resources` declares the agent's service. `COMPONENT`, at the end of the module, is the description that the commands
+read.
+
+Most of the functions serve `status`. They build the shell code that examines the agent on one host, parse the output
+into an `AgentState`, and derive problems from that state. In the shell code, `tell KEY VALUE` prints a value for the
+parser.
 """
 
 from __future__ import annotations
@@ -52,9 +55,12 @@ class AgentState:
     registered: bool
     """Whether the agent is registered with the leading master."""
     set_aside: tuple[SetAside, ...] = ()
-    """Volumes and resources that the agent has set aside, because it cannot provide them."""
+    """The volumes that the agent cannot use, and the resources of which it has less than is in use or reserved.
+
+    The agent "sets them aside": it reports them, and keeps running without them.
+    """
     unmounted: tuple[str, ...] = ()
-    """The paths of its MOUNT disks at which no file system is mounted."""
+    """The paths of the agent's MOUNT disks at which no file system is mounted."""
     docker_stopped: bool = False
     """Whether the agent accepts Docker tasks while the host's Docker engine is enabled but not running."""
     stray_containers: tuple[str, ...] = ()
@@ -62,18 +68,21 @@ class AgentState:
 
     @property
     def state(self) -> RoleState:
+        """The state that `status` shows for the agent role on this host."""
         return RoleState.REGISTERED if self.registered else RoleState.NONE
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the desired state of the agent's service, or nothing if the host is not an agent."""
     return [service.agent_service(cluster, host, facts)] if host.has(Role.AGENT) else []
 
 
 def _build_task_stopper(facts: Facts) -> list[Resource]:
-    """Return the resource that stops the agent's tasks.
+    """Return a command whose `revert` stops the agent's tasks.
 
-    `reset` uninstalls a host by running the `revert` of resources. This resource exists only for that, and is never
-    applied. Tasks survive a stop of the agent's service, but a host that loses the role must not keep them.
+    Tasks survive a stop of the agent's service, but a host that is no longer an agent must not keep them. `reset`
+    uninstalls a host by running the `revert` of each resource. This command exists only for `reset`, so its `apply`
+    never runs.
     """
     functions = service.task_functions(facts)
     return [
@@ -87,6 +96,7 @@ def _build_task_stopper(facts: Facts) -> list[Resource]:
 
 
 def _find_folders_in_use(facts: Facts) -> Folders:
+    """Return the work_dir in the agent's current configuration, which may differ from the inventory's."""
     return Folders(data=service.work_dir(facts.mesos.agent))
 
 
@@ -122,7 +132,7 @@ def _parse_status(answer: PrintedValues) -> AgentState:
 def suggest_starting_docker(hosts: Sequence[str]) -> str:
     """Return the command that `status` and `doctor` recommend for agents whose Docker engine is not running.
 
-    It lists only the first few hosts.
+    The command lists only the first few hosts.
     """
     return f"mesosctl exec --limit {','.join(hosts[:MAX_LISTED_NAMES])} -- systemctl start docker"
 
@@ -153,9 +163,9 @@ def _is_registered(state: AgentState) -> bool:
 
 
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
-    """Return what anyone can do through this agent without a password, or "" if its API requires one.
+    """Return what anyone can do through this agent without a password, or "" if the agent's API requires a password.
 
-    That API can start containers, so an open agent lets anyone run commands as root.
+    The API can start containers, so an open agent lets anyone run commands as root.
     """
     requires_password = service.is_on(agent_flags(cluster, host), "authenticate_http_readwrite")
     return "" if requires_password else service.RUN_COMMANDS
@@ -177,6 +187,7 @@ COMPONENT = Component(
     address=service.agent_address,
     open_to_all=_describe_open_access,
     before_reset=_build_task_stopper,
+    # How `status` examines an agent. In its JSON output, the field `key` has the value that `document` returns.
     probe=Probe(
         key="registered", ask=_build_status_script, read=_parse_status, problems=_find_problems, document=_is_registered
     ),

@@ -1,13 +1,14 @@
 """Decides whether a Mesos agent can keep its id and its tasks when its flags change.
 
-An agent stores its id and its tasks under `meta/slaves/latest` in its work_dir. mesosctl's own ("bundled") agent
-accepts any change of flags, although a new port requires that it has no tasks. Apache's agent is stricter, and so is
-any agent with the flag `reconfiguration_policy`. Such an agent exits at every start if its name, port, domain,
-attributes or resources have changed. The policy `additive` allows additions (see src/slave/compatibility.cpp in Apache
-Mesos).
+An agent stores its id and its tasks under `meta/slaves/latest` in its work_dir. There are two implementations of the
+agent. mesosctl's own ("bundled") agent accepts any change of flags, but can get a new port only while it has no tasks.
+
+Apache's agent is stricter, and so is a bundled agent that has the flag `reconfiguration_policy`. A strict agent exits
+at every start if its name, port, domain, attributes or resources have changed. With `reconfiguration_policy=additive`,
+it at least accepts additions, such as more memory (see src/slave/compatibility.cpp in Apache Mesos).
 
 An agent that cannot accept its new flags must be "renewed": it forgets its id, and registers as a new agent.
-`safety_checks/agents.py` allows that only if nothing is lost.
+`safety_checks/agents.py` refuses a renewal that would lose tasks or data.
 
 `Facts` are what the host has reported about itself. They include the agent's current configuration, as a
 `ServiceConfiguration`.
@@ -65,7 +66,8 @@ class Changes:
     unknown: list[FlagDifference] = field(default_factory=list)
     """Differences that `additive` may or may not allow.
 
-    The old or the new amount is not in the flags. The agent detects it, so only the agent can compare the two.
+    Either the old or the new flags do not set the resource, so the agent detects the amount. Only the agent can tell
+    whether the amount has grown.
     """
     other: list[FlagDifference] = field(default_factory=list)
     """Differences that no policy allows."""
@@ -81,11 +83,13 @@ class Fate(Enum):
     STAYS = auto()
     """It keeps its id and its tasks."""
     DRAINED = auto()
-    """It keeps its id and its volumes, but its tasks must be moved away first, since they could not reconnect."""
+    """It keeps its id and its volumes. Its tasks must be moved away first, since their executors could not
+    reconnect.
+    """
     RENEWED = auto()
     """It becomes a new agent."""
     SEPARATED = auto()
-    """Its host is a clone of another. It becomes a new agent, and drops the reservations that it has copied."""
+    """Its host is a clone of another host. It becomes a new agent, and drops the reservations copied from that host."""
 
 
 class Reconfiguration(NamedTuple):
@@ -96,7 +100,7 @@ class Reconfiguration(NamedTuple):
     may_be_additive: bool = False
     """Whether the agent might keep its id if it had the policy `additive`."""
     former_name: str = ""
-    """If the agent is renewed because of a new name, the old name, with which it would keep its id."""
+    """The agent's old name, if the agent is renewed because of a new name. With the old name, it would keep its id."""
 
 
 def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
@@ -117,8 +121,9 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
     takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY_FLAG not in flags
-    # `rejected` means that the agent already refuses to start, so its current flags are not those that it registered
-    # with. The new flags may be just what lets it start again, so an agent with tasks or volumes is not renewed.
+    # `rejected` means that the agent already refuses to start, because its current flags differ from the flags with
+    # which it registered. Comparing the current and the new flags then tells nothing. The new flags may be just what
+    # lets the agent start again, so it is not renewed if it has tasks or volumes to lose.
     if current.rejected:
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
@@ -131,10 +136,10 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
 
 
 def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
-    """Return the agent's old name if the masters would refuse its id under the name in `flags`, or else "".
+    """Return the agent's old name if the masters would refuse the agent under the name in `flags`, or else "".
 
-    The masters let an agent with its own credential change its name only if its address stays the same, and is not a
-    loopback address.
+    The masters restrict renames only if each agent has its own credential. An agent may then change its name only if it
+    keeps its address, and that address is not a loopback address.
     """
     current_flags = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
@@ -143,8 +148,9 @@ def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str
     if known_name.lower() in ("", flags["hostname"].lower()):
         return ""  # it has never registered, or keeps its name
 
-    # An earlier run may have written new flags that the masters have not accepted. The current flags then do not show
-    # the address that the masters know, but the registered name does if it is an IP address.
+    # Find the address that the masters know. Normally it is in the current flags. But an earlier run may have written
+    # flags that the masters never accepted, so that the `hostname` flag differs from the registered name. If the
+    # registered name is an IP address, it is then the address that the masters know.
     is_change_pending = known_name != current_flags.get("hostname") and is_address(known_name)
     known_address = known_name if is_change_pending else get_advertised_address(current_flags)
     has_moved = bool(known_address) and (known_address != get_advertised_address(flags) or is_loopback(known_address))
@@ -169,11 +175,11 @@ def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str],
 
 
 def _apply_policy(current: ServiceConfiguration, flags: Mapping[str, str]) -> Reconfiguration:
-    """Decide the fate of an agent that follows Apache's rules, by its `reconfiguration_policy`."""
+    """Decide the fate of a strict agent, according to the `reconfiguration_policy` in its new flags."""
     changes = compare_flags(current.flags, flags)
     old_role = current.flags.get("default_role", "*")
     new_role = flags.get("default_role", "*")
-    # Only Apache's agent uses the default role.
+    # A new default role changes the resources of Apache's agent. The bundled agent does not support that flag.
     if current.runtime == "apache" and old_role != new_role:
         changes.other.append(FlagDifference("flag", "default_role", old_role, new_role))
 
@@ -184,9 +190,9 @@ def _apply_policy(current: ServiceConfiguration, flags: Mapping[str, str]) -> Re
 
 
 def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
-    """Return the command that makes the agent forget its id, or nothing if it can keep the id.
+    """Return the command that makes the agent forget its id, or nothing if the agent can keep the id.
 
-    The command must run before the new flags are written, because the agent could start with them at any time.
+    The command must run before the new flags are written, because the agent could restart with them at any time.
     """
     fate = plan_reconfiguration(cluster, host, facts, flags).fate
     if fate not in (Fate.RENEWED, Fate.SEPARATED):
@@ -218,14 +224,14 @@ def list_reserved_disks(facts: Facts) -> list[str]:
     paths = facts.mesos.reserved_paths  # extracted from the agent's checkpoint of reservations and volumes
     if agent.runtime == "bundled":
         return [disk for disk in disks if disk in paths]
-    # Apache's agent stores protobuf, so the extracted paths have extra bytes around them.
+    # Apache's agent stores its checkpoint as protobuf, so the extracted paths have extra bytes around them.
     return [disk for disk in disks if any(disk in path for path in paths)]
 
 
 def find_clone_source(cluster: Cluster, host: Host, agent: ServiceConfiguration) -> str:
-    """Return the name of the host from which this one seems to be cloned, or "".
+    """Return the name of the host from which `host` seems to be cloned, or "".
 
-    That is the case if the agent's current configuration has the host name of another agent in the inventory.
+    A host counts as a clone if its agent's current `hostname` flag belongs to another agent in the inventory.
     """
     hostname = agent.flags.get("hostname")
     if hostname == agent_hostname(cluster, host):
@@ -235,7 +241,7 @@ def find_clone_source(cluster: Cluster, host: Host, agent: ServiceConfiguration)
 
 
 def compare_flags(old_flags: Mapping[str, str], new_flags: Mapping[str, str]) -> Changes:
-    """Return the differences between an agent's old and new flags, as far as they are part of its identity."""
+    """Return the differences between an agent's old and new flags, considering only what a strict agent checks."""
     changes = Changes()
     for name in ("hostname", "port", "domain"):
         old, new = (" ".join(flags.get(name, "").split()) for flags in (old_flags, new_flags))
@@ -271,10 +277,11 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
 
 
 def describe_excess(held: Sequence[str], amount: str) -> str:
-    """Describe what tasks and reservations hold of a resource if the new `amount` would not cover it, or return "".
+    """Describe the use of a resource that its new `amount` would not cover, or return "" if the amount is enough.
 
-    `held` has the amount of each task and reservation. For a scalar resource, the result is their sum. For ranges and
-    sets, it lists the held items that are not in `amount`.
+    `held` has the amount that each task and each reservation holds. For a scalar resource, the result is the sum: ["2",
+    "3"] with the amount "4" gives "5". For ranges and sets, the result lists the held ports or items that are not in
+    `amount`.
     """
     numbers = [number for number in map(_parse_number, held) if number is not None]
     if numbers:

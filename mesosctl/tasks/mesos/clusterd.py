@@ -21,20 +21,23 @@ _WITHOUT_NSS = ("debian", "13"), ("ubuntu", "24.04"), ("ubuntu", "26.04")
 """The OS releases that no longer have libcurl3-nss."""
 
 _SYSTEMD_FLAGS = {"systemd_enable_support": "false"}
-"""Without this flag, the agent looks for systemd's cgroup v1 hierarchy, and exits.
+"""Without this flag, Clusterd's agent looks for systemd's cgroup v1 hierarchy, and exits.
 
-The agent's systemd unit already ensures that executors outlive the agent.
+The agent needs its systemd support only to let executors outlive it. The agent's systemd unit already ensures that.
 """
 _NO_NETWORKS = "/etc/mesos-cni"
-"""An empty directory, which the CNI flags point to."""
+"""An empty directory. The flags in `_DOCKER_FLAGS` need a value, and this value defines no CNI networks."""
 _DOCKER_FLAGS = {"network_cni_config_dir": _NO_NETWORKS, "network_cni_plugins_dir": _NO_NETWORKS}
-"""The Docker executor reads these two flags without checking that they are set, and aborts if they are not."""
+"""Clusterd's Docker executor reads these two flags without checking that they are set, and aborts if they are not."""
 _CONTROLLERS = {"cpu": "cpu", "cpuset": "cpuset", "hugetlb": "hugetlb", "io": "io", "mem": "memory", "pids": "pids"}
 """The kernel's cgroup controller for each Mesos isolator `cgroups/NAME`."""
 
 
 def resolve_packages(source: MesosPackages, facts: Facts) -> MesosPackages:
-    """Return Clusterd's package names and repository for the host's OS. Any other `source` is returned unchanged."""
+    """Return Clusterd's package names and repository for the host's OS.
+
+    `source` is the inventory's `distribution`. If it selects other packages than Clusterd's, it is returned unchanged.
+    """
     if not isinstance(source, Clusterd):
         return source
 
@@ -62,18 +65,20 @@ def list_extra_libraries(facts: Facts) -> tuple[str, ...]:
 def runs_on(cluster: Cluster, facts: Facts) -> bool:
     """Return whether the Mesos on a host is, or will be, Clusterd.
 
-    This goes by the inventory and by the name of the installed package, because Clusterd's programs report themselves
-    as Mesos 1.11.0.
+    Clusterd's programs report themselves as Mesos 1.11.0. So a preinstalled Clusterd is recognized by the name of its
+    package (`facts.clusterd`).
     """
     return cluster.mesos_kind is MesosKind.CLUSTERD or (cluster.distribution == "preinstalled" and facts.clusterd)
 
 
 def get_cgroup_path(cluster: Cluster, host: Host) -> str:
-    """Return the path of the cgroup that must exist before the agent starts, or "" for mesosctl's own agent.
+    """Return the path of the cgroup that must exist before the agent starts, or "" if the agent needs none.
 
-    Without that cgroup, Clusterd's agent aborts at its first task outside Docker. Any agent other than mesosctl's might
-    be Clusterd, and an empty cgroup harms none of them. The agent would create the cgroup itself only with the flag
-    `agent_subsystems`, but that flag would also move the agent out of the cgroup of its systemd unit.
+    Without this cgroup, Clusterd's agent aborts at its first task outside Docker. Only mesosctl's own ("bundled") agent
+    is certain not to be Clusterd. So every other agent gets the cgroup, which does no harm if it stays empty.
+
+    With the flag `agent_subsystems`, the agent would create the cgroup itself. mesosctl does not use that flag, because
+    it would also move the agent out of the cgroup of its systemd unit.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return ""
@@ -81,10 +86,10 @@ def get_cgroup_path(cluster: Cluster, host: Host) -> str:
 
 
 def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
-    """Return the text to write to `cgroup.subtree_control` of the agent's cgroup, such as `+cpu +memory`.
+    """Return the text to write to `cgroup.subtree_control`, such as `+cpu +memory`.
 
-    It enables the controllers that the agent's isolators need. The agent itself enables them only in the cgroups below
-    the one from `get_cgroup_path`.
+    The text enables the controllers that the agent's isolators need, in the cgroup from `get_cgroup_path`. The agent
+    does not enable them there, but only in the cgroups below.
     """
     isolators = cluster.agent(host).flags.get("isolation", "").split(",")
     needed: list[str] = []
@@ -95,7 +100,10 @@ def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
 
 
 def build_agent_flags(cluster: Cluster) -> dict[str, str]:
-    """Return the agent flags whose defaults do not work in Clusterd, or {} unless the inventory selects Clusterd."""
+    """Return the agent flags that override defaults which do not work in Clusterd.
+
+    The result is empty unless the inventory selects Clusterd.
+    """
     return _SYSTEMD_FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
 
 
@@ -112,9 +120,9 @@ def list_missing_flags(cluster: Cluster, host: Host) -> list[str]:
 
 
 def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Yield a problem if Clusterd is to be installed with apt on an OS release for which it has no known packages.
+    """Yield a problem if apt is to install Clusterd, but Clusterd has no known packages for the host's OS release.
 
-    An apt source that does not exist would break every `apt-get update` on the host.
+    mesosctl would otherwise add an apt source that does not exist, which breaks every `apt-get update` on the host.
     """
     source = cluster.distribution
     uses_default_mirror = isinstance(source, Clusterd) and source.mirror == Clusterd().mirror

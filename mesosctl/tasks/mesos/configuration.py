@@ -1,14 +1,15 @@
 """Writes the configuration directory of Mesos on each host.
 
-It holds the environment files of master and agent, the lists of hosts that Mesos' start scripts read, and files with
-credentials and certificates. This covers the chapters "Env of Mesos" and "HA" of the install guide.
+The directory holds the environment files of master and agent, the lists of hosts that Mesos' start scripts read, and
+files with credentials and certificates. docs/install-guide.md describes the same work by hand, in the chapters "Env of
+Mesos" and "HA".
 
 Master and agent treat the variable `MESOS_x` as the flag `--x` (docs/configuration.md of Apache Mesos). The module
 `flags` decides the values, and the templates in `templates/usr/local/etc/mesos` show what the files look like. Agents
 were called slaves up to Mesos 0.28, and the start scripts still read `slaves`, so files are written under both names.
 
 `Facts` are what a host has reported about itself. `cluster.vault` has the generated certificates and passwords of a
-secured cluster, and is None in any other.
+secured cluster, and is None if the cluster is not secured.
 """
 
 from __future__ import annotations
@@ -78,9 +79,9 @@ READ_BY = {
     registry_logins.FILE: ("mesos-agent",),
     **security.READ_BY,
 }
-"""The services that read each file when they start, and so must restart when it changes."""
+"""For each file, the services that read it when they start. They are restarted when the file changes."""
 RELOADED_FILES = ("browser-hosts", security.REVOKED)
-"""The files that the programs of mesosctl's own runtime reload when they change, without a restart."""
+"""The files that mesosctl's own implementation of Mesos and Marathon reloads after a change, without a restart."""
 
 SECRET_FILES = security.SECRET_FILES | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
 """The files that hold keys or passwords."""
@@ -107,7 +108,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _renew_agent_if_needed(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the command that makes an existing agent forget its id, if that is needed for its new flags."""
+    """Return the command that makes an existing agent forget its id, if the agent cannot keep the id with its new
+    flags.
+    """
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
     return agent_identity.build_renewal_resources(cluster, host, facts, flags.agent_flags(cluster, host, facts))
@@ -116,7 +119,8 @@ def _renew_agent_if_needed(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def _build_file_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a resource for each file of the configuration directory.
 
-    A file that the host needs is written. Any other is reverted: removed, or restored to what it was before mesosctl.
+    A file that the host needs is written. Every other file in `FILES` is reverted: it is removed, or restored to what
+    it was before mesosctl changed it.
     """
     needed = _render_needed_files(cluster, host, facts)
     directory = configuration_directory(cluster)
@@ -167,8 +171,9 @@ def _render_needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str
 
 
 def _render_master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
-    # The template has fixed places for the flags that the install guide uses. The other flags stand before and after
-    # those, and must keep their order, because any change to the file restarts the master.
+    # The template writes `log_dir`, `work_dir`, `zk` and `quorum` at fixed places. The other flags form two lists:
+    # those before `zk` in `master_flags`, and those after it. They must keep this order, because any change to the file
+    # restarts the master.
     general, from_zk_on = flags.split_at(master_flags, "zk")
     content = render(
         f"{TEMPLATES}/mesos-master-env.sh",
@@ -253,11 +258,12 @@ def _render_login_files(cluster: Cluster, host: Host) -> dict[str, str]:
     zookeeper_has_login = cluster.zookeeper.credentials and cluster.with_role(Role.ZOOKEEPER)
     if zookeeper_has_login and list_mesos_programs(host):
         # An agent only looks up the leading master, which needs no credential in a secured cluster. Mesos uses the
-        # file's whole content as the URL, so it must not end with a newline.
+        # file's whole content as the URL, so the file must not end with a newline.
         files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
 
     if (is_master or is_marathon) and flags.login_flags(cluster):
-        # The first credential is the one in use. The others are still valid while the password is being replaced.
+        # While ZooKeeper's password is being replaced, several credentials are valid. The first is the one in use, and
+        # is already part of the ZooKeeper URL. This file lists the others.
         files["zk-logins"] = "".join(f"{login}\n" for login in zookeeper_logins(cluster)[1:])
 
     if is_marathon and (further_logins := list_extra_marathon_logins(cluster)):
@@ -269,8 +275,8 @@ def _render_login_files(cluster: Cluster, host: Host) -> dict[str, str]:
 def list_extra_marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     """Return the `user:password` pairs that Marathon accepts in addition to its `http_credentials`.
 
-    There are some only while the operator's password is being rotated, and two passwords are valid. Only the Marathon
-    of mesosctl's own runtime supports that.
+    The result is empty except while the operator's password is being rotated, when two passwords are valid. Only
+    mesosctl's own runtime supports such a rotation.
     """
     user, _, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
     if not cluster.vault or not cluster.can(Capability.TWO_PASSWORDS):
@@ -278,7 +284,7 @@ def list_extra_marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     if password != cluster.vault.passwords.get(user):
         return ()  # mesosctl has not generated this password, so it does not rotate it
 
-    # A generation is one set of the vault's passwords. The first is the one in use.
+    # A generation is one set of the vault's passwords. The first generation is already in `http_credentials`.
     return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
 

@@ -1,8 +1,11 @@
 """Declares the directories that Mesos masters and agents write to: `log_dir`, `work_dir` and an agent's data disks.
 
 The constants `*_ENTRIES` are shell patterns for what the services create in these directories. When mesosctl deletes a
-service's data, it deletes only what matches them. `name/` is a directory with all its contents. `name/+marker` matches
-such a directory only if it contains `marker`, and `name/-` only if it is empty.
+service's data, it deletes only what matches these patterns. A pattern for a directory has one of three forms:
+
+    name/          the directory, with all its contents
+    name/+marker   the same, but only if the directory contains a file `marker`
+    name/-         the directory, but only if it is empty
 """
 
 from __future__ import annotations
@@ -23,7 +26,7 @@ AGENT_ENTRIES: tuple[str, ...] = (
     *DISK_ENTRIES,
     *("provisioner/containers/", "provisioner/-"),
 )
-"""What mesosctl's own agent writes to its work_dir, followed by what only Apache's agent writes."""
+"""What an agent writes to its work_dir. Only Apache's agent writes `provisioner`; mesosctl's own agent does not."""
 LOG_ENTRIES = (
     *(f"{prefix}mesos-{name}.*" for prefix in ("", "lt-") for name in ("master", "agent", "slave")),
     "marathon.log*",
@@ -67,10 +70,11 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
     if host.has(Role.AGENT):
         agent = cluster.agent(host)
         service = runtime_programs.AGENT.service
-        # `host.origin` returns the path of the inventory key that gives this host a setting.
+        # `host.origin` returns the inventory key that gives this host a setting, as a tuple of the key's parts.
         uses.append(_Use(agent.work_dir, service, ".".join(host.origin("work_dir")), AGENT_ENTRIES))
 
-        # A MOUNT disk is left alone: its root is a volume, with the mode and owner that the task needs.
+        # A MOUNT disk is left alone. A task gets the whole disk as one volume, so the disk's top directory must keep
+        # the mode and owner that the task needs.
         for disk in agent.disks:
             if disk.type is DiskType.PATH:
                 uses.append(_Use(disk.path, service, ".".join(host.origin("disks")), DISK_ENTRIES))
@@ -78,10 +82,10 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
 
 
 def _should_restrict_log_dir(cluster: Cluster, data_uses: list[_Use]) -> bool:
-    """Return whether other users should be denied access to the log directory.
+    """Return whether the log directory should be closed to all but its owner and group.
 
     The logs record what every account has done, so the hardening setting `private_directories` restricts access to
-    them. That is not possible if the directory also contains something that tasks need.
+    them. But the directory must stay open if Mesos' programs or data are inside it, because tasks need those.
     """
     needed_by_tasks = [cluster.mesos.prefix, *(use.path for use in data_uses)]
     holds_only_logs = not any(PurePosixPath(path).is_relative_to(cluster.mesos.log_dir) for path in needed_by_tasks)

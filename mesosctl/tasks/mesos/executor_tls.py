@@ -1,11 +1,11 @@
 """Gives the executors of Apache Mesos a TLS key and certificate of their own.
 
-In Apache Mesos, an executor is a TLS server to which its agent connects (see "SSL" in the Mesos documentation). It runs
-as the user of its task, and cannot start without a key that this user can read. Sharing the host's own key would let
-every task impersonate the host's master or agent.
+In Apache Mesos, an executor is a TLS server, and the agent connects to it (see "SSL" in the Mesos documentation). The
+executor runs as the user of its task, and cannot start without a key that this user can read. Sharing the host's own
+key would let every task impersonate the host's master or agent.
 
-So each agent host generates a second, world-readable key with a self-signed certificate, which only its own agent
-trusts. Executors do not verify their agent, which is on the same host.
+So each agent host generates a second, world-readable key with a self-signed certificate. Only the agent on that host
+trusts this certificate. Executors do not verify their agent, because it is on the same host.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ TRUSTED = "agent_ca.pem"
 _HAS_CERTIFICATE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
 """A shell test of whether the key exists, and the certificate is valid for the host's address.
 
-`{question}` is the option of openssl that checks the address.
+`{question}` is openssl's option `-checkip ADDRESS` or `-checkhost NAME`.
 """
 _CREATE_CERTIFICATE = """\
 record {notes[0]} && record {notes[1]} && record {notes[2]} || exit
@@ -43,8 +43,11 @@ chmod 644 {key}.new {certificate}.new && mv {key}.new {key} && mv {certificate}.
 """
 """Shell code that generates the key and the certificate.
 
-The certificate gets the same names as the host's own certificate.pem, by which the masters know the agent. `record`
-first adds the three files (`{notes}`) to the host's manifest, the list of what mesosctl has created.
+The masters know the agent by the names in the host's own certificate.pem. The new certificate gets the same names, plus
+the host's address (`{name}`).
+
+The host's manifest is the list of files that mesosctl has created. `{notes}` are its lines for the three new files, and
+the shell function `record` adds them.
 """
 _HAS_CA_FILE = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
 """A shell test of whether the agent's CA file is up to date. `_WRITE_CA_FILE` writes that file."""
@@ -54,7 +57,7 @@ _WRITE_CA_FILE = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}
 def build_agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
     """Return the agent flags that pass the TLS settings to executors, and make the agent trust their certificate.
 
-    `directory` is the one that holds the key and the certificates.
+    The key and the certificates are in `directory`.
     """
     if not _is_needed(cluster):
         return {}
@@ -112,9 +115,11 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
         has_ca_file = _HAS_CA_FILE.format(**placeholders)
         write_ca_file = _WRITE_CA_FILE.format(**placeholders)
     else:
+        # Without a CA, the agent verifies no certificates and needs no CA file. ":" is the shell's no-op.
         has_ca_file = write_ca_file = ":"
 
-    # `forget` removes a line from the manifest. `ascend` deletes the empty folders that mesosctl created above a file.
+    # Two more shell functions are defined on the host. `forget` removes a line from the manifest, and `ascend` deletes
+    # the empty folders that mesosctl created above a file.
     remove_files = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {line}" for line in manifest_lines)))
     return [
         FileCommand(
@@ -128,5 +133,9 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
 
 
 def _is_needed(cluster: Cluster) -> bool:
-    """Return whether the cluster uses TLS with a Mesos whose executors need a key, as those of Apache Mesos do."""
+    """Return whether the cluster uses TLS, and runs a Mesos whose executors need a key.
+
+    The executors of Apache Mesos need a key. mesosctl's own implementation of Mesos has the capability
+    `TLS_WITHOUT_SETUP`, and its executors need none.
+    """
     return not cluster.can(Capability.TLS_WITHOUT_SETUP) and cluster.mesos.tls is not None

@@ -18,8 +18,8 @@ UNNAMED = "default"
 def build_agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the agent's `domain` flag, or {} if the host has neither a zone nor a region.
 
-    A missing region is taken from the masters, and never from other agents. The domain is part of an agent's identity,
-    so it must not change when other agents do.
+    A missing region is taken from the masters, and never from other agents. An agent may lose its id and its tasks if
+    its domain changes, so adding or changing another agent must not affect the domain.
     """
     if not (host.zone or host.region):
         return {}
@@ -48,7 +48,7 @@ def _has_domains(cluster: Cluster) -> bool:
 
 @once_per_cluster
 def _find_common_region(cluster: Cluster, role: Role) -> str | None:
-    """Return the region of the hosts with this role, or None unless they specify exactly one."""
+    """Return the region of the hosts with this role, or None if they have no region or several different regions."""
     regions = {host.region for host in cluster.with_role(role) if host.region}
     return regions.pop() if len(regions) == 1 else None
 

@@ -1,12 +1,9 @@
 """Computes the flags of a host's Mesos master and agent, as dictionaries from flag name to value.
 
-The module `configuration` writes them into the environment files that the programs read. A cluster runs either Apache
-Mesos or the *bundled* runtime, which is mesosctl's own implementation of Mesos and Marathon. Both get the same files.
-So a flag that Apache Mesos does not know may be set only after `cluster.can(Capability.X)` has confirmed that the
-cluster's programs support it.
-
-`host.place` says how mesosctl has found a host's address, and is None if the inventory lists the host by that address.
-The module `patience` has long timeouts that keep tasks alive during outages.
+The module `configuration` writes the flags into the environment files that the programs read. A cluster runs either
+Apache Mesos or the *bundled* runtime, which is mesosctl's own implementation of Mesos and Marathon. Both read the same
+files, but only the bundled runtime knows some of the flags. Such a flag may be set only after
+`cluster.can(Capability.X)` has confirmed that the cluster's programs support it.
 """
 
 from __future__ import annotations
@@ -46,6 +43,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         "port": str(mesos.master.port),
         "hostname": host.address,
         **fault_domain.build_master_flags(cluster, host),
+        # Long timeouts, which keep tasks alive during outages.
         **patience.master_flags(cluster),
         **limit_flags(mesos.master.limits),
         **browser_flags(cluster),
@@ -64,9 +62,9 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
-    """Return the flags with which the masters elect their leader in ZooKeeper; none if there is no ZooKeeper.
+    """Return the flags with which the masters elect their leader in ZooKeeper, or {} if there is no ZooKeeper.
 
-    This is the chapter "HA" of docs/install-guide.md.
+    The chapter "HA" of docs/install-guide.md describes these flags.
     """
     if not _zookeeper_flag(cluster):
         return {}
@@ -80,8 +78,8 @@ def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
 def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dict[str, str]:
     """Return the flags of a host's agent. Flags that the inventory sets override the computed ones.
 
-    `facts`, which the host reports about itself, are needed only for the sizes of its disks. Computed flags with an
-    empty value are left out.
+    `facts` are what the host has reported about itself. They are needed only for the sizes of its disks. Computed flags
+    with an empty value are left out.
     """
     mesos, agent = cluster.mesos, cluster.agent(host)
     flags = {
@@ -90,8 +88,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         "work_dir": agent.work_dir,
         "containerizers": ",".join(agent.containerizers),
         "port": str(mesos.agent.port),
-        # This is the maximum that Mesos allows. On a busy host, executors need more than the default of 2 seconds to
-        # reconnect to a restarted agent, which would then kill their tasks.
+        # On a busy host, executors need more than the default of 2 seconds to reconnect to a restarted agent, and the
+        # agent would then kill their tasks. 15 seconds is the maximum that Mesos allows.
         "executor_reregistration_timeout": "15secs",
         **patience.agent_flags(cluster),
         "hostname": agent_hostname(cluster, host),
@@ -106,8 +104,9 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     if has_disks_or_domain and not cluster.can(Capability.RECONFIGURE_AGENTS):
         flags["reconfiguration_policy"] = "additive"
 
-    # An agent that has run without a fixed address must keep listening on all interfaces, because its running executors
-    # may know it by any of its addresses.
+    # If the agent has ever run without the flag `ip`, its running executors may know it by any of the host's addresses.
+    # It must then keep listening on all interfaces, and only advertise one address. `host.place` records this, together
+    # with how mesosctl has found the host's address. It is None if the inventory gives the address directly.
     listens_on_all = host.place and host.place.agent_listens_on_all
     flags |= _address_flag(host, "advertise_ip" if listens_on_all else "ip", agent.flags)
     flags |= _agent_flags_of_distribution(cluster) | clusterd.build_agent_flags(cluster)
@@ -116,7 +115,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     security_flags = _agent_security_flags(cluster, host)
     inventory_flags = dict(agent.flags)
     if executor_tls.FLAG in security_flags:
-        # The computed value already includes the variables from the inventory.
+        # mesosctl has merged the inventory's `executor_environment_variables` with its own TLS variables. The
+        # inventory's value must not override the merged value.
         inventory_flags.pop(executor_tls.FLAG, None)
     return {**flags, **security_flags, **inventory_flags}
 
@@ -140,18 +140,22 @@ def first_master_endpoint(cluster: Cluster) -> str:
 def _address_flag(host: Host, flag: str, inventory_flags: Mapping[str, str]) -> dict[str, str]:
     """Return `flag` (`ip` or `advertise_ip`) with the host's IP address as its value.
 
-    Without this flag, a program advertises whatever its host name resolves to, which on Debian is 127.0.1.1. The result
-    is empty if the host is addressed by name, or if the inventory's `ip_discovery_command` finds the address.
+    Without this flag, a program advertises whatever its host name resolves to, which on Debian is 127.0.1.1.
+
+    The result is empty if the host's address is a DNS name. It is also empty if mesosctl has chosen the address
+    (`host.place`), but the inventory tells the program to find its own with `ip_discovery_command`.
     """
     is_discovered = host.place and "ip_discovery_command" in inventory_flags
     return {flag: host.address} if is_address(host.address) and not is_discovered else {}
 
 
 def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
-    """Return the agent flags that depend on which Mesos is installed. A flag that is not set has the value ""."""
+    """Return the agent flags that depend on which Mesos is installed. A flag that should be left out has the value
+    "".
+    """
     if isinstance(cluster.distribution, MesosTarball):
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
-    # Only the bundled runtime has this capability, and it knows all the flags below.
+    # The flags below exist only in the bundled runtime. Testing for one of its capabilities is enough to recognize it.
     if not cluster.can(Capability.TASK_LIMITS):
         return {}
 
@@ -169,8 +173,8 @@ def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     flags = security.agent_flags(cluster, configuration_directory(cluster))
 
     if host.place and host.place.agent_listens_on_all:
-        # The agent's executors may reach it at 127.0.1.1, which is in no certificate. So they have to verify its host
-        # name, not its IP address.
+        # The agent's executors may reach the agent at 127.0.1.1, which is in no certificate. So they have to verify the
+        # agent's host name, not its IP address.
         flags.pop("LIBPROCESS_SSL_VERIFY_IPADD", None)
 
     if "jwt_secret_key" in flags and not cluster.can(Capability.EXECUTOR_TOKENS):
@@ -210,7 +214,8 @@ def _format_attributes(values: Mapping[str, str]) -> str:
 def protects_zookeeper_root(cluster: Cluster) -> bool:
     """Return whether the leading master restricts access to ZooKeeper's root znode.
 
-    It does so only once the cluster is fully secured, because until then some ZooKeeper clients may lack credentials.
+    The restriction begins only once the cluster is fully secured, because until then some ZooKeeper clients may lack
+    credentials.
     """
     return (
         cluster.hardening.protect_zookeeper_root

@@ -1,12 +1,12 @@
 """Shell fragments that symlink the files of an unpacked Mesos release into a prefix such as /usr/local.
 
-The module `package` joins them into scripts, and fills them in with `str.format`. `{source}` is the release's
-directory, `{prefix}` the directory that gets the links, `{items}` the glob patterns of the files to link, and
-`{folders}` the subdirectories of the prefix that hold links. `{others}` is optional code that extends the listing in
-`WANTED`.
+The module `package` joins the fragments into scripts, and fills them in with `str.format`. `{source}` is the release's
+directory, and `{prefix}` is the directory that gets the links. `{items}` are the glob patterns of the files to link,
+and `{folders}` are the subdirectories of the prefix that hold links. `{others}` is optional code that changes the
+listing in `DEFINE_WANTED`.
 
-Two shell functions come from the script that mesosctl runs on the host: `parents` creates the missing directories above
-a path, and `ascend` removes them again once they are empty.
+The fragments call two shell functions that are already defined on the host. `parents` creates the missing directories
+above a path, and `ascend` removes those directories again once they are empty.
 """
 
 WANTED = """\
@@ -18,15 +18,18 @@ wanted() {{
 """Defines `wanted`, which prints the files of the release that should have a link, one relative path a line."""
 
 NO_SCRIPTS = " | grep -vxE 'sbin/mesos-(daemon|start-[a-z]+|stop-[a-z]+)[.]sh'"
-"""A filter for `{others}` in `WANTED`. It leaves out Apache's start and stop scripts, which mesosctl replaces."""
+"""A filter for `{others}` in `DEFINE_WANTED`. It leaves out Apache's start and stop scripts, which mesosctl
+replaces.
+"""
 
 LINKED_LIBRARIES = """
 	for item in lib/*.so*; do
 		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
 	done"""
-"""An addition for `{others}` in `WANTED`.
+"""An addition for `{others}` in `DEFINE_WANTED`.
 
-It also lists the libraries that `SUPPLY` has linked, so that their links are kept.
+It makes `wanted` also print the libraries that `LINK_MISSING_LIBRARIES` has linked. Otherwise those links would count
+as unwanted, and would be removed.
 """
 
 PLACED = """\
@@ -70,10 +73,10 @@ supply() {{
 }}
 while ldconfig && supply; do :; done
 """
-"""Links missing libraries from the release into the prefix, until no more can be supplied.
+"""Links missing libraries from the release into the prefix, until the release has none of the missing libraries.
 
-It repeats, because each library may need another. Only libraries that the system lacks are linked. Any other would
-replace the system's copy for all programs on the host.
+The loop is needed because each library may need another. A library that the system already has is never linked, because
+the link would replace the system's copy for all programs on the host.
 """
 
 PLACE = """\

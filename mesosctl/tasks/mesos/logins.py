@@ -1,15 +1,15 @@
-"""Builds the files of `--logins`, which list the accounts that masters, agents and Marathon accept.
+"""Builds the login files, which list the accounts that masters, agents and Marathon accept (their flag `--logins`).
 
 A *login* is an account: a name, a kind that determines its rights (see docs/access.md), and password hashes. The files
-hold no passwords, and the programs read them again when they change. So adding or revoking a login restarts nothing.
+hold no passwords. The programs reload a file when it changes, so adding or revoking a login restarts nothing.
 
-Only a secured cluster has these files, and only mesosctl's own programs support them. In a cluster with Apache Mesos,
-only Marathon gets a file, so that the ingress (the load balancer) does not need the password of Marathon's
-administrator.
+Only a secured cluster has these files, and only mesosctl's own implementation of Mesos and Marathon supports them. A
+cluster with Apache Mesos still runs mesosctl's Marathon. There only Marathon gets a file, which gives the ingress (the
+load balancer) its own account, so that the ingress needs no administrator's password.
 
 Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
-cluster's *vault*. The vault is the store of generated secrets, from which the passwords of agents and other programs
-are derived. `OPERATOR`, `AGENT`, `MARATHON` and `METRICS` are the names of accounts that mesosctl creates.
+cluster's *vault*. The vault is the store of generated secrets. The passwords of agents and other programs are derived
+from those secrets. `OPERATOR`, `AGENT`, `MARATHON` and `METRICS` are the names of accounts that mesosctl creates.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Rol
 USERS = "users.json"
 """The name of the host's copy of the user list.
 
-Only mesosctl reads it, to learn of changes that operators have made from other machines.
+Only mesosctl reads this file, to learn of users that operators have changed from other machines.
 """
 
 
@@ -58,10 +58,11 @@ def flags(cluster: Cluster, role: Role) -> dict[str, str]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of a host's login files and user list. Files that the host does not need are removed.
 
-    These resources can be applied on their own, because they restart nothing.
+    These resources can be applied without the rest of the configuration, because they restart nothing.
     """
-    # In earlier releases, all agents shared one credential. `accepted` says whether masters should still accept it. If
-    # that is None, each master keeps its current setting.
+    # Earlier releases of mesosctl gave all agents one shared credential. `shared_login.accepted` says whether the
+    # masters should still accept that credential. If it is None, each master keeps its current setting, which is in its
+    # facts.
     accepted = cluster.shared_login.accepted
     accepts_shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
     users = _merge_with_host_users(cluster, facts.mesos.users) if are_used(cluster) else ()
@@ -88,12 +89,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @once_per_cluster
 def _merge_with_host_users(cluster: Cluster, host_users: Users) -> Users:
-    """Merge this machine's user list with a host's, so that the host keeps the changes that this machine lacks."""
+    """Merge the user list of the machine that runs mesosctl with a host's list.
+
+    Writing only the local list would undo changes that were made from other machines.
+    """
     return merge_users(cluster.users, host_users)
 
 
 def is_reserved(cluster: Cluster, name: str) -> bool:
-    """Whether a name belongs to a credential of the inventory or of the cluster's programs."""
+    """Return whether a user cannot have this name, because the inventory or one of the cluster's programs uses it."""
     authentication = cluster.mesos.authentication
     marathon_user = cluster.marathon.flags.get("http_credentials", "").partition(":")[0]
     reserved_names = {
@@ -112,9 +116,10 @@ def is_reserved(cluster: Cluster, name: str) -> bool:
 
 
 def _make_user_logins(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
-    """Yield the logins of people and CI jobs, which masters, agents and Marathon all accept."""
+    """Yield the logins of the users, who are people and CI jobs. Masters, agents and Marathon all accept them."""
     for user in users:
-        # The inventory may have got a credential with this name after the user was created.
+        # A name can become reserved after the user was created, if a credential with that name is added to the
+        # inventory.
         if user.is_active and not is_reserved(cluster, user.name):
             yield LoginEntry(user.name, user.level, user.groups, hashes=(user.hash,))
 
@@ -129,9 +134,9 @@ def metrics_credential(cluster: Cluster) -> tuple[str, str] | None:
 
 @once_per_cluster
 def agents_have_own_credentials(cluster: Cluster) -> bool:
-    """Return whether each agent registers with a credential of its own, instead of one that all agents share.
+    """Return whether each agent registers with its own credential, instead of a credential that all agents share.
 
-    This is not the case if the inventory itself decides who may register, with its own password, ACLs or flags.
+    Agents share a credential if the inventory itself decides who may register, by setting a password, ACLs or flags.
     """
     authentication = cluster.mesos.authentication
     if not (authentication and are_used(cluster)):
@@ -193,7 +198,7 @@ def _format_login_file(cluster: Cluster, host: Host, role: Role, accepts_shared:
 
 @once_per_cluster
 def _make_common_logins(cluster: Cluster, users: Users) -> tuple[LoginEntry, ...]:
-    """Return the logins that every program accepts: that of Prometheus, and those of the users."""
+    """Return the logins that every program accepts: the login of Prometheus, and the logins of the users."""
     return (_make_derived_login(cluster, METRICS, "metrics"), *_make_user_logins(cluster, users))
 
 
@@ -217,8 +222,9 @@ def _make_marathon_logins(cluster: Cluster) -> Iterator[LoginEntry]:
 def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     """Yield the admin logins of a host's agent.
 
-    For the `operator` account, the agent also accepts the password that was derived for its own host. So mesosctl can
-    log in to an agent without showing it the real operator password, which is valid everywhere.
+    The `operator` account has a second password on each agent, which is derived for that agent's host alone. mesosctl
+    logs in to the agent with that password, and so never shows the agent the real operator password, which is valid
+    everywhere.
     """
     host_hashes = _make_derived_login(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
@@ -229,11 +235,12 @@ def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
 
 
 def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
-    """Yield the masters' logins for the inventory's credentials, and for each agent that has a credential of its own.
+    """Yield the masters' logins: the inventory's credentials, and each agent's own credential if agents have those.
 
-    The inventory's credentials need no hashes here. Masters have those passwords in clear text from `--credentials`,
-    because libmesos authenticates with CRAM-MD5. `accepts_shared` says whether agents that have their own credentials
-    may still use the shared one.
+    The inventory's credentials need no hashes here. Masters read those passwords in clear text from `--credentials`,
+    because libmesos authenticates with CRAM-MD5.
+
+    If agents have their own credentials, the shared login `AGENT` is left out, unless `accepts_shared` is true.
     """
     authentication = cluster.mesos.authentication
     assert authentication
