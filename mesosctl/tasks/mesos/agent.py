@@ -176,11 +176,11 @@ COMPONENT = Component(
     service=service.AGENT,
     program=runtime_programs.AGENT,
     title="Agents",
-    stage="agents",
-    group="mesos_agent",
-    removed_by=("mesos", "mesos_service"),
+    stage="agents",  # the stage of `bootstrap` that starts the service
+    group="mesos_agent",  # the name of the group and of the role in Ansible
+    removed_by=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer an agent
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
-    entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
+    entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
     folders_in_use=_find_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.AGENT),

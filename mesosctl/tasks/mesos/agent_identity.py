@@ -111,25 +111,25 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
     if not current or not current.started or current.flags.get("work_dir") != flags["work_dir"]:
         return Reconfiguration(Fate.STAYS)
 
-    if original := find_clone_source(cluster, host, current):
+    if clone_source := find_clone_source(cluster, host, current):
         return Reconfiguration(
-            Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
+            Fate.SEPARATED, f"it has the state of the agent on {clone_source}, as a copy of that host would"
         )
 
     if former_name := _find_refused_rename(cluster, facts, flags):
         reason = f"it has a new name and a new address, so the masters would not take it for {former_name}"
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
-    takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY_FLAG not in flags
+    accepts_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY_FLAG not in flags
     # `rejected` means that the agent already refuses to start, because its current flags differ from the flags with
     # which it registered. Comparing the current and the new flags then tells nothing. The new flags may be just what
     # lets the agent start again, so it is not renewed if it has tasks or volumes to lose.
     if current.rejected:
-        if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
+        if accepts_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
         return Reconfiguration(Fate.RENEWED, "it does not start with its settings")
 
-    if takes_any_change:
+    if accepts_any_change:
         reason = _find_change_that_breaks_executors(host, current.flags, flags)
         return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
     return _apply_policy(current, flags)

@@ -33,9 +33,9 @@ def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     because they would refuse that agent otherwise.
     """
     masters_accept_any_agent = cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE)
-    is_needed = not masters_accept_any_agent and _has_domains(cluster)
+    is_needed_for_agents = not masters_accept_any_agent and _has_domains(cluster)
     region = _find_common_region(cluster, Role.MASTER)
-    if not (region or is_needed):
+    if not (region or is_needed_for_agents):
         return {}
     return _format_domain_flag(region or _find_common_region(cluster, Role.AGENT) or UNNAMED, host.zone)
 

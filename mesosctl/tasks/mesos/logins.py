@@ -63,8 +63,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # Earlier releases of mesosctl gave all agents one shared credential. `shared_login.accepted` says whether the
     # masters should still accept that credential. If it is None, each master keeps its current setting, which is in its
     # facts.
-    accepted = cluster.shared_login.accepted
-    accepts_shared = facts.mesos.logins.accepts_shared if accepted is None else accepted
+    should_accept_shared = cluster.shared_login.accepted
+    accepts_shared = facts.mesos.logins.accepts_shared if should_accept_shared is None else should_accept_shared
     users = _merge_with_host_users(cluster, facts.mesos.users) if are_used(cluster) else ()
 
     # Empty content means that the host must not have the file.
