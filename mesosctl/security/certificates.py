@@ -1,9 +1,11 @@
 """Creates and checks the X.509 certificates of a cluster with `secure: true`.
 
-It makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores. An
-`Identity` is a certificate with its private key, both as PEM. A `Certified` is a host's `Identity` together with the
-certificate's names and expiry time, and a keystore that the caller may add later. This module stores nothing;
-`vault.py` does.
+This module makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores.
+It writes no files: `vault.py` stores the results.
+
+An `Identity` is a certificate with its private key, both as PEM. A `Certified` is a host's `Identity` together with the
+certificate's names and expiry time (`until`). `Certified.keystore` is left empty here. For a host with Marathon, the
+caller fills it in with `create_keystore`.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ def create_ca(cluster: str, now: datetime) -> Identity:
     from cryptography import x509
 
     key = _generate_key()
-    # The name must be unique, because ZooKeeper trusts only one of two CAs that have the same name.
+    # The name must be unique. If two CAs have the same name, ZooKeeper trusts only one of them.
     name = _make_x509_name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
 
     usage = x509.KeyUsage(
@@ -59,8 +61,8 @@ def create_ca(cluster: str, now: datetime) -> Identity:
 def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
-    The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client,
-    which ZooKeeper's servers require of their peers.
+    The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client.
+    ZooKeeper servers need such a certificate to connect to each other.
     """
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -108,7 +110,10 @@ def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
 
 
 def same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
-    """Return whether two lists have the same names in the same order. All spellings of an IPv6 address are equal."""
+    """Return whether two lists have the same names in the same order.
+
+    Different spellings of the same IPv6 address count as the same name.
+    """
     if names == other_names:
         return True
     return list(map(_make_alternative_name, names)) == list(map(_make_alternative_name, other_names))
@@ -124,7 +129,7 @@ def identifies_clients(certificate: str) -> bool:
 
 
 def create_keystore(identity: Identity, authorities: str, password: str) -> str:
-    """Return a PKCS #12 keystore, in base64, with a host's certificate and key and the CAs that it trusts."""
+    """Return a PKCS #12 keystore, in base64, with a host's certificate, its key, and the trusted CAs."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.serialization import pkcs12
@@ -172,7 +177,7 @@ def _load_private_key(identity: Identity) -> EllipticCurvePrivateKey:
 
 
 def _make_x509_name(text: str) -> x509.Name:
-    """Return an X.509 name whose common name is `text`. Only the last 64 characters are used, which is the limit."""
+    """Return an X.509 name whose common name is the last 64 characters of `text`. X.509 allows no more than 64."""
     from cryptography import x509
     from cryptography.x509.oid import NameOID
 
@@ -209,7 +214,7 @@ def _start_certificate(
 def _sign_certificate(
     builder: x509.CertificateBuilder, key: EllipticCurvePrivateKey, signing_key: EllipticCurvePrivateKey
 ) -> Identity:
-    """Sign the certificate with `signing_key`, and return it together with its own private `key`, as PEM."""
+    """Sign the certificate with `signing_key`. Return the certificate and its subject's private `key`, as PEM."""
     from cryptography.hazmat.primitives import hashes, serialization
 
     key_pem = key.private_bytes(

@@ -1,13 +1,15 @@
-"""Adopts the certificates that are already installed on a secured cluster's hosts.
+"""Copies the certificates that are already installed on a secured cluster's hosts into the vault.
 
-The "vault" is the copy of the cluster's certificates and passwords on the machine that runs mesosctl. Another
-operator's machine may have issued or renewed a host's certificate, so the files that a host holds (`Held`) are verified
-and then take precedence over the vault.
+The "vault" is this machine's copy of the cluster's certificates and passwords. It can be out of date, because another
+operator may have issued or renewed a host's certificate from another machine. So the files that were read from a host
+(a `Held`) are verified, and then take precedence over the vault.
 
-An `Identity` is a certificate with its private key. A `Certified` adds its names, its expiry time (`until`) and
-Marathon's keystore. In `Vault.hosts`, each `Certified` is stored under a "holder": the host's name for a server (a host
-with ZooKeeper, a master or Marathon), `agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's
-ingress proxy. `agent_principal` and `ingress_principal` return the last two.
+An `Identity` is a certificate with its private key. A `Certified` adds the certificate's names, its expiry time
+(`until`) and Marathon's keystore. `Vault.hosts` stores each `Certified` under a name, the "holder":
+
+- `HOST` for a server, which is a host with ZooKeeper, a master or Marathon;
+- `agent@HOST` (from `agent_principal`) for a host that is only an agent;
+- `ingress@HOST` (from `ingress_principal`) for a host's ingress proxy.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from mesosctl.security import certificates
 
 
 def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
-    """Return the vault, with each host's stored certificate replaced by a valid one that is installed on the host.
+    """Return the vault, with the valid certificates that the hosts have installed in place of the stored ones.
 
     `held` maps each host's name to its files. Revoked certificates are dropped, whether they are stored or installed.
     """
@@ -31,7 +33,7 @@ def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
     }
 
     for host, files in held.items():
-        # An interrupted renewal leaves a host with two certificates. Sorting lets the one that expires later win.
+        # An interrupted renewal leaves a host with two certificates. Sort them so that the later expiry time wins.
         for holder, certified in sorted(_find_valid_certificates(vault, host, files), key=lambda item: item[1].until):
             if fingerprint(certified.identity.certificate) not in revoked:
                 hosts[holder] = _adopt_keystore(vault, certified, files.keystore)
@@ -39,7 +41,7 @@ def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
 
 def parse_identity(pem: str) -> Identity:
-    """Return the first certificate and the first private key in a PEM text. A missing one is ""."""
+    """Return the first certificate and the first private key in a PEM text, with "" for a missing part."""
     certificate_blocks = find_pem_blocks(pem, "CERTIFICATE")
     key_blocks = find_pem_blocks(pem, "PRIVATE KEY")
     return Identity(certificate_blocks[0] if certificate_blocks else "", key_blocks[0] if key_blocks else "")
@@ -53,11 +55,14 @@ def find_pem_blocks(pem: str, kind: str) -> list[str]:
 def _find_valid_certificates(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certified]]:
     """Yield the holder and the certificate for each valid certificate among a host's files.
 
-    The host's own certificate is accepted if the vault has it already, or if it passes `_verify_certificate`. One that
-    is also valid for TLS clients is a server's, and any other is an agent's. The ingress's certificate is yielded only
-    if it is new to the vault.
+    The host's own certificate is valid if the vault has it already, or if it passes `_verify_certificate`. Only servers
+    get certificates that can identify a TLS client, so that property tells whether the holder is `HOST` or
+    `agent@HOST`.
+
+    The ingress's certificate is yielded only if it is new to the vault.
     """
-    # `files.own` has a PEM text for each of the host's services. They are equal unless a renewal was interrupted.
+    # `files.own` has the certificate and key of each of the host's services. All services have the same certificate,
+    # unless a renewal was interrupted.
     for identity in dict.fromkeys(map(parse_identity, files.own)):
         if known_holders := [name for name in (host, agent_principal(host)) if _is_in_vault(vault, name, identity)]:
             yield known_holders[0], vault.hosts[known_holders[0]]
@@ -82,23 +87,27 @@ def _is_in_vault(vault: Vault, holder: str, identity: Identity) -> bool:
 def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certified | None:
     """Return the certificate if an accepted CA has issued it for this host, and otherwise None.
 
-    While one CA replaces another, the vault has a "generation" for each, and the first generation is in use. The CA in
-    use and the newest CA are accepted. A certificate from a CA that is no longer in use is rejected, so that it gets
-    replaced. But if this machine lacks the key of the CA in use, it cannot issue a replacement, and so it accepts every
-    CA that the cluster trusts.
+    While one CA replaces another, the vault has several CAs, each in its own "generation". The CA of the first
+    generation is in use.
+
+    Normally only the CA in use and the newest CA are accepted. A certificate from a former CA is rejected, so that the
+    host gets a new certificate. But this machine may lack the private key of the CA in use, and then cannot issue a new
+    certificate from that CA. In that case, all the vault's CAs (`vault.trusted`) are accepted.
     """
     ca_in_use = vault.generations[0].authority
     issuers = ca_in_use.certificate + vault.newest.authority.certificate if ca_in_use.key else vault.trusted
     certified = certificates.adopt_certificate(identity, issuers)
 
-    # A cloned machine has the certificate of the original, so check the subject too, which is the first name.
+    # A cloned machine has the certificate of the original machine. So also check that the certificate's first name,
+    # which is its subject, is this host's name.
     return certified if certified and certificates.same_names(certified.names[:1], (host,)) else None
 
 
 def _adopt_keystore(vault: Vault, certified: Certified, keystore: str) -> Certified:
     """Return the certificate with the Marathon keystore that is on the host, if that keystore has the right content.
 
-    A newly generated keystore would differ in its salt, and installing it would restart Marathon needlessly.
+    Generating the keystore again would give different bytes, because of its random salt. Installing those would restart
+    Marathon needlessly. `vault.keystore` is the password of the keystores.
     """
     if keystore in ("", certified.keystore):
         return certified

@@ -1,8 +1,8 @@
 """Implements `secure: true` by turning on authentication, TLS and ZooKeeper's credentials in a cluster's settings.
 
-The passwords and certificates come from the "vault", the secrets that mesosctl has generated for the cluster. What the
-inventory sets explicitly takes precedence: additional credentials and access control lists, other credentials for
-ZooKeeper, and flags.
+The passwords and certificates come from the "vault", a file with the secrets that mesosctl has generated for the
+cluster. Explicit settings of the inventory are kept, and win over the generated ones. For example, the inventory can
+add credentials and access control lists, give ZooKeeper other credentials, or override a flag.
 """
 
 from __future__ import annotations
@@ -21,15 +21,18 @@ MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
 
-    Secrets from a vault that was applied earlier are replaced. `cluster.moving` means that a cluster which has run
-    without TLS and passwords is just being secured. Marathon's settings stay as they are during that time.
+    If a vault was applied to the cluster before, its secrets are replaced.
+
+    `cluster.moving` is true while a running cluster is being switched to TLS and passwords. Marathon's settings are
+    left unchanged during that switch.
     """
-    # A `Secret` has a reference to where it comes from, and its value. All secrets of the vault refer to its file.
+    # A `Secret` consists of a reference, which says where the secret comes from, and a value. For all secrets from the
+    # vault, the reference is the vault's file.
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
     cluster = _remove_vault_settings(cluster, source)
 
     generated_credentials = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
-    # With `operators="all"`, people and their tools must authenticate for every request, also for one that only reads.
+    # With `operators="all"`, people and their tools must authenticate for every request, even a read-only request.
     declared_authentication = cluster.mesos.authentication or Authentication(
         credentials=MappingProxyType({}), operators="all"
     )
@@ -40,8 +43,8 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         marathon=declared_authentication.marathon or MARATHON,
     )
 
-    # While the secrets are being rotated, the vault has an old and a new "generation" of them, each with a password for
-    # ZooKeeper. The first generation is in use.
+    # The vault keeps its secrets in "generations", and each generation has a password for ZooKeeper. During a rotation
+    # there are two generations. The first is in use, so its password becomes the main login.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
     login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
     zookeeper = cluster.zookeeper
@@ -68,10 +71,10 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
 
 
 def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
-    """Return the cluster without the credentials, certificates and flags that `apply_vault` has added before.
+    """Return the cluster without the credentials, certificates and flags that an earlier `apply_vault` has added.
 
-    They would otherwise be mistaken for settings of the inventory, which take precedence. A secret comes from the vault
-    if its reference is `source`, the vault's file.
+    If these settings stayed, they would be mistaken for explicit settings of the inventory, and would win over the new
+    vault. A secret counts as added if its reference is `vault_reference`.
     """
     authentication, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and authentication):
@@ -94,12 +97,15 @@ def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
 
 
 def _secure_marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
-    """Return Marathon's settings with the flags for HTTPS and authentication. Flags of the inventory override them."""
+    """Return Marathon's settings with the flags for HTTPS and authentication. The inventory's own flags win."""
     return replace(marathon, flags=MappingProxyType({**_make_marathon_flags(marathon, vault), **marathon.flags}))
 
 
 def _make_marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:
-    """Return the flags that make Marathon require a password, and serve HTTPS instead of HTTP on the same port."""
+    """Return the flags that make Marathon require a password, and serve HTTPS instead of HTTP on the same port.
+
+    `marathon.keystore` is the keystore's path, whereas `vault.keystore` is its password.
+    """
     return {
         "http_credentials": f"{OPERATOR}:{vault.passwords[OPERATOR]}",
         "disable_http": "",

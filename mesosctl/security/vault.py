@@ -1,21 +1,22 @@
-"""Stores, completes and rotates the "vault": the certificates and passwords of a cluster with `secure: true`.
+"""Stores, fills in and rotates the "vault": the certificates and passwords of a cluster with `secure: true`.
 
-The vault is a JSON file on the control machine, where mesosctl runs. `model/vault.py` defines its classes.
+The vault is a JSON file on the machine that runs mesosctl. `model/vault.py` defines its classes.
 
-A "generation" is a certificate authority (CA) with a set of passwords. The first generation is in use, and all are
-accepted. A rotation has three steps: it adds a new generation, moves it to the front, and removes the old one. The
-hosts are updated after each step, so that any two programs can authenticate each other at all times.
+A "generation" is a certificate authority (CA) with a set of passwords. The hosts use the vault's first generation, and
+accept all its generations. A rotation has three steps: add a new generation, move the new generation to the front, and
+remove the old generation. The hosts are updated after each step, so that any two programs can always authenticate
+each other.
 
-Other words used here:
+`Vault.hosts` has the hosts' certificates. Each is a `Certified`: the certificate with its private key (`identity`), its
+names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, its "holder":
 
-- A "server" is a host with ZooKeeper, a master or Marathon. It gets secrets that are valid in the whole cluster.
-- A "holder" is the name under which a certificate is stored in `Vault.hosts`: the host's name for a server,
-  `agent@HOST` for a host that is only an agent, and `ingress@HOST` for a host's ingress proxy. `agent_principal` and
-  `ingress_principal` return the last two.
-- An `Identity` is a certificate with its private key. A `Certified` adds its names, its expiry time (`until`) and
-  Marathon's keystore.
-- `Vault.issued` lists the fingerprint and holder of the certificates that have been issued, so that they can be revoked
-  even by a control machine that never had them in `Vault.hosts`.
+- `HOST` for a "server", which is a host with ZooKeeper, a master or Marathon. Servers also get secrets that are valid
+  in the whole cluster.
+- `agent@HOST` (from `agent_principal`) for a host that is only an agent.
+- `ingress@HOST` (from `ingress_principal`) for a host's ingress proxy.
+
+`Vault.issued` lists the fingerprint and the holder of each issued certificate, including certificates that other
+operators issued from their machines. That list is enough to revoke a certificate that is missing from `Vault.hosts`.
 """
 
 from __future__ import annotations
@@ -60,7 +61,7 @@ ROLES_WITH_CERTIFICATE = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Rol
 
 
 def read(state: ClusterState) -> Vault | None:
-    """Return the stored vault, or None if there is none. Raises MesosctlError if it is unreadable or damaged."""
+    """Return the stored vault, or None if there is none. Raises MesosctlError if the file is unreadable or damaged."""
     try:
         return parse(state.secrets.read_bytes())
     except FileNotFoundError:
@@ -76,7 +77,7 @@ def read(state: ClusterState) -> Vault | None:
 
 
 def parse(content: bytes) -> Vault:
-    """Return the vault that the content of a vault file describes. Raises ValueError if it is damaged."""
+    """Return the vault that the content of a vault file describes. Raises ValueError if the content is damaged."""
     try:
         document = json.loads(content)
         vault = Vault(
@@ -85,7 +86,7 @@ def parse(content: bytes) -> Vault:
                     stored["made"],
                     Identity(*stored["authority"]),
                     stored["passwords"],
-                    # Older files have one ZooKeeper password for all generations.
+                    # Files from earlier releases of mesosctl have one ZooKeeper password for all generations.
                     stored.get("zookeeper") or document["zookeeper"],
                 )
                 for stored in document["generations"]
@@ -120,9 +121,10 @@ def _parse_certified(stored: Mapping[str, Any]) -> Certified:
 def format_for_masters(vault: Vault) -> str:
     """Return the copy of the vault that the masters keep, as one line of JSON that `parse` can read.
 
-    It has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts. A
-    generation's seed, from which the agents' passwords are derived, normally follows from the CA's key. As that key is
-    left out, the seed is stored with the passwords.
+    The copy has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
+
+    The agents' passwords are derived from a generation's "seed", and the seed is normally derived from the CA's private
+    key. The copy lacks that key, so it stores the seed among the passwords.
     """
     generations = tuple(
         replace(
@@ -148,8 +150,9 @@ class NeededCertificate(NamedTuple):
 
     @property
     def is_installed(self) -> bool:
-        """Whether the certificate goes onto the host. That is false only for the ingress of a host that cannot run
-        one.
+        """Whether the certificate must be copied to the host.
+
+        This is false in only one case: the certificate is for the ingress, and the host cannot run an ingress.
         """
         return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
 
@@ -168,20 +171,22 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
         return NeededCertificate(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *extra_names))))
 
     for host in cluster.hosts:
-        # An agent's certificate must not have any name that a server's certificate has.
+        # The extra names, such as localhost, are only for servers. An agent's certificate must not share any name with
+        # a server's certificate.
         if _is_agent_only(cluster, host):
             yield make_need(host, agent_principal(host.name))
         elif host.roles & ROLES_WITH_CERTIFICATE:
             yield make_need(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
 
     for host in cluster.hosts:
-        # `left_out` has the default roles that the host's operating system does not support.
+        # `left_out` has the roles that the host would get by default, but that its operating system does not support.
+        # Such a host is issued an ingress certificate too, although the certificate is not installed.
         if Role.INGRESS in host.roles | host.left_out:
             yield make_need(host, ingress_principal(host.name), *domains)
 
 
 def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
-    """Return the vault with a new certificate wherever the present one is missing, has wrong names or expires soon.
+    """Return the vault with a new certificate for each certificate that is missing, has wrong names or expires soon.
 
     If `vault` is None, a CA and passwords are generated first. Certificates are issued only if this machine has the
     CA's key. The certificates of hosts that have left the cluster are revoked. `domains` are the domain names that the
@@ -196,14 +201,16 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     for need in needs.values():
         certified |= _provide_certificates(vault, need, now)
 
-    # `HOST` and `agent@HOST` are revoked together, and only if neither is needed any more.
+    # A host has left the cluster if neither `HOST` nor `agent@HOST` needs a certificate any more. One revocation covers
+    # both holders.
     agent_prefix = agent_principal("")
     known_holders = dict.fromkeys(name.removeprefix(agent_prefix) for name in vault.holders)
     departed = [name for name in known_holders if name not in needs and agent_principal(name) not in needs]
     revoked = (*vault.revoked, *(make_revocation(vault, name) for name in departed))
 
-    # If an agent has become a server, file its issued certificates under the host's name. Having both holders would
-    # mean the opposite: a former server that is now an agent, and still knows the servers' secrets.
+    # If an agent has become a server, move its entries in `issued` from `agent@HOST` to `HOST`. Otherwise the vault
+    # would know the host under both holders. That is the mark of the opposite change: a server that has become an
+    # agent, and still knows the servers' secrets.
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
     return replace(vault, hosts=certified, revoked=revoked, issued=drop_revoked(issued, revoked))
@@ -212,8 +219,8 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     """Return the vault with the issued certificates of renamed hosts recorded under their new names.
 
-    `names` maps each old name to the new one. Without this, the old name would count as a host that has left, and the
-    certificate in use would be revoked.
+    `names` maps each old name to the new name. If a certificate stayed under the old name, `add_missing_secrets` would
+    conclude that its host has left the cluster, and would revoke the certificate while it is in use.
     """
     new_holders: dict[str, str] = {}
     for old, new in names.items():
@@ -223,7 +230,8 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     if not new_holders:
         return vault
 
-    # The certificates for the old names leave `Vault.hosts`. Keep them in `Vault.issued`, so that they can be revoked.
+    # The certificates for the old names are removed from `Vault.hosts` below. Record them in `Vault.issued`, so that
+    # they can still be revoked later.
     ca_in_use = vault.authorities[0].fingerprint
     issued = {entry.fingerprint: entry for entry in vault.issued}
     for holder in new_holders.keys() & vault.hosts.keys():
@@ -240,8 +248,9 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
 def make_revocation(vault: Vault, host: str) -> Revocation:
     """Return the revocation for a host that leaves the cluster. `host` may also be the holder `ingress@HOST`.
 
-    The revocation lists all certificates that the host may have. If the host knew the servers' secrets, `exposed` is
-    the creation time of the newest generation that it may have known. Otherwise it is 0.
+    The revocation lists all certificates that the host may have. Its field `exposed` records which cluster-wide secrets
+    the host may know. For a server, `exposed` is the creation time of the newest generation. For any other host, it is
+    0.
     """
     holders = (host, agent_principal(host))
     fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
@@ -251,12 +260,14 @@ def make_revocation(vault: Vault, host: str) -> Revocation:
 
 
 def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
-    """Return whether a host gets an agent's certificate, which unlike a server's cannot identify a TLS client.
+    """Return whether a host gets an agent's certificate instead of a server's certificate.
 
-    Agents need a server's certificate if they run Apache Mesos, which also presents its certificate as a client, or if
-    a flag requires client certificates.
+    Only a server's certificate can identify a TLS client. So even a plain agent gets a server's certificate in two
+    cases: a flag requires client certificates, or the cluster runs Apache Mesos instead of mesosctl's own runtime.
+    Apache Mesos presents its certificate in outgoing connections too.
     """
-    # A host without Mesos, ZooKeeper or Marathon needs a certificate only for its node exporter.
+    # A host without Mesos, ZooKeeper or Marathon needs a certificate only if its Prometheus node exporter uses TLS. An
+    # agent's certificate is enough for that.
     if host.roles and not host.roles & ROLES_WITH_CERTIFICATE:
         return cluster.hardening.protect_monitoring
 
@@ -275,7 +286,8 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
     name = need.host.name
     was_server = need.holder == agent_principal(name) and name in vault.hosts
     former_server_entry = {name: vault.hosts[name]} if was_server else {}
-    # While a CA whose key was lost is being replaced, other hosts may not trust a certificate from the new CA yet.
+    # `is_recovering` means that a new CA is replacing a CA whose key was lost. Other hosts may not trust the new CA
+    # yet, so do not issue an agent's certificate now. The former server goes on using its old certificate.
     if former_server_entry and vault.is_recovering and need.holder not in vault.hosts:
         return former_server_entry
 
@@ -290,15 +302,15 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
 
 
 def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> Certified | None:
-    """Return the holder's current certificate, or a new one if that is missing, has wrong names or expires soon.
+    """Return the holder's certificate. Issue a new one if it is missing, has wrong names or expires soon.
 
-    Without the CA's key nothing can be issued, and the result is the current certificate or None.
+    If this machine lacks the CA's key, nothing can be issued, and the result is the current certificate or None.
     """
     current, signer = vault.hosts.get(need.holder), vault.signer
     if not signer or need.is_met_by(current, now + RENEW_BEFORE_EXPIRY):
         return current
 
-    # While a CA whose key was lost is being replaced, some hosts may not trust the new CA yet.
+    # Postpone the renewal while a new CA is replacing a CA whose key was lost. Some hosts may not trust the new CA yet.
     if current and vault.is_recovering:
         return current
     return certificates.issue_certificate(signer, need.names, now, as_client=need.is_for_server)
@@ -311,10 +323,10 @@ def create_generation(cluster: str, now: datetime) -> Generation:
 
 
 def advance_rotation(cluster: DeclaredCluster) -> Vault:
-    """Move the stored vault to the next step of a rotation, and return it.
+    """Move the stored vault to the next step of a rotation, and return the changed vault.
 
-    The steps are: accept a new generation, use the new generation, and drop the old one. All hosts must already have
-    the secrets of the current step. Raises MesosctlError.
+    The steps are: accept a new generation, use the new generation, and drop the old generation. All hosts must already
+    have the secrets of the current step. Raises MesosctlError.
     """
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
@@ -322,7 +334,8 @@ def advance_rotation(cluster: DeclaredCluster) -> Vault:
         if not stored:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
 
-        # Each step empties `hosts`. The certificates are then adopted from the hosts again, or issued anew.
+        # Each step empties `hosts`. The next run fills it again: it takes over the certificates that are installed on
+        # the hosts if they are still acceptable, and otherwise issues new certificates.
         in_use, *others = stored.generations
         newest = stored.newest
         if not others:
@@ -346,16 +359,16 @@ def add_new_generation(vault: Vault, cluster: DeclaredCluster) -> Vault:
     new = create_generation(cluster.name, datetime.now(UTC))
     # The new generation must count as the newest, even if another machine's clock was ahead.
     new = replace(new, made=max(new.made, vault.newest.made + 1))
-    # Apache Mesos can log in to ZooKeeper with only one password, so that password stays.
+    # Apache Mesos can log in to ZooKeeper with only one password, so the new generation keeps the old password.
     if not cluster.can(Capability.TWO_PASSWORDS):
         new = replace(new, zookeeper=vault.zookeeper)
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
 def replace_ca(vault: Vault, cluster: DeclaredCluster) -> Vault:
-    """Return the vault with a new CA and no host certificates. This is for hosts that do not trust any CA yet.
+    """Return the vault with a new CA and no host certificates. Use this only if no host trusts any CA yet.
 
-    The passwords stay the same, because data that is restored from a backup is protected by them.
+    The passwords stay the same, because they may be needed for data that is restored from a backup.
     """
     now = datetime.now(UTC)
     new = replace(vault.generations[0], authority=certificates.create_ca(cluster.name, now))
@@ -374,8 +387,8 @@ def finish_rotation(cluster: DeclaredCluster) -> None:
 def store_vault(cluster: DeclaredCluster) -> None:
     """Store the cluster's vault. This must happen before any host gets its secrets.
 
-    Raises RefusedError if another run has created or rotated the stored vault meanwhile, and MesosctlError if it cannot
-    be read or written.
+    Raises RefusedError if another run has created or rotated the stored vault meanwhile. Raises MesosctlError if the
+    vault's file cannot be read or written.
     """
     if not cluster.vault:
         return
@@ -411,5 +424,5 @@ def render_vault_files(state: ClusterState, vault: Vault) -> dict[Path, str]:
 
 
 def generate_password() -> str:
-    """Return a random password of letters, digits, `-` and `_`, which needs no escaping in any file or URL."""
+    """Return a random password of letters, digits, `-` and `_`. It needs no escaping in any file or URL."""
     return secrets.token_urlsafe(PASSWORD_BYTES)

@@ -1,11 +1,12 @@
-"""Merges two copies of a cluster's vault: this machine's, and one from an export file or a master.
+"""Merges two copies of a cluster's vault: this machine's copy, and a copy from an export file or from a master.
 
 The vault holds the certificates and passwords of a secured cluster. A "generation" is a certificate authority (CA) with
-a set of passwords, and a rotation replaces one generation by the next in three steps. Two copies may be at different
-steps, and each may know certificates or CA keys that the other lacks.
+a set of passwords. A rotation replaces one generation by the next in three steps (see `RotationStep`). The two copies
+may be at different steps, and each may have certificates or CA keys that the other lacks.
 
-`Vault.trusted` is the PEM text of the generations' CAs, with the one in use first. Every step changes it, so two copies
-are at the same step if it is equal. `Vault.retired` has the fingerprints of the CAs that rotations have dropped.
+`Vault.trusted` is the PEM text of the generations' CAs, with the CA in use first. Every step of a rotation changes that
+text, so two copies with the same text are at the same step. `Vault.retired` has the fingerprints of the CAs that
+rotations have dropped.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.model.vault import Vault, drop_revoked, fingerprint, merge_revocations, parse_authorities
 
 OTHER_AUTHORITY = "other-authority"
-"""The id with which the user accepts an unrelated vault: `--accept other-authority`."""
+"""The user passes `--accept other-authority` to replace this machine's vault by an unrelated vault."""
 
 
 class RotationStep(IntEnum):
@@ -32,10 +33,12 @@ class RotationStep(IntEnum):
 
 
 def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
-    """Return the vault that is further along in its rotations, completed with the CA keys that the other one has.
+    """Return the vault that is further along in its rotations, plus the CA keys that only the other vault has.
 
-    If both are at the same step, their host certificates and revocations are merged too. If neither descends from the
-    other, `theirs` wins if `may_replace` is true, and otherwise RefusedError is raised.
+    If both vaults are at the same step, their host certificates and revocations are merged too.
+
+    It may be that neither vault results from the other by rotations. In that case, `may_replace` lets `theirs` win.
+    Without `may_replace`, RefusedError is raised.
     """
     if ours.trusted == theirs.trusted:
         return _fill_in_ca_keys(donor=theirs, vault=_merge_host_certificates(ours, theirs))
@@ -55,7 +58,7 @@ def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
 
 
 def are_related(vault: Vault, other: Vault) -> bool:
-    """Return whether two vaults have a CA in common, counting retired ones."""
+    """Return whether two vaults have a CA in common, counting retired CAs too."""
     return not _collect_ca_fingerprints(vault).isdisjoint(_collect_ca_fingerprints(other))
 
 
@@ -72,7 +75,8 @@ def _collect_ca_fingerprints(vault: Vault) -> set[str]:
 def _fill_in_ca_keys(donor: Vault, vault: Vault) -> Vault:
     """Return `vault`, completed with the private CA keys that only `donor` has.
 
-    An export from any step of a rotation can thus supply the keys of the CAs that are still valid.
+    The two vaults need not be at the same step. So even an outdated export can supply the key of a CA that is still
+    valid.
     """
     with_key = {
         generation.authority.certificate: generation
@@ -86,7 +90,8 @@ def _fill_in_ca_keys(donor: Vault, vault: Vault) -> Vault:
 def _merge_host_certificates(ours: Vault, theirs: Vault) -> Vault:
     """Merge the host certificates and revocations of two vaults that have the same CAs.
 
-    Each host keeps the certificate that expires later. It is dropped if either vault has revoked it.
+    If both vaults have a certificate for a host, the certificate with the later expiry time (`until`) is kept. A
+    certificate is dropped if either vault has revoked it.
     """
     newer_in_theirs = {
         name: certified
@@ -102,6 +107,7 @@ def _merge_host_certificates(ours: Vault, theirs: Vault) -> Vault:
         if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
 
+    # `issued` lists the fingerprints of issued certificates, so that these certificates can be revoked later.
     issued = drop_revoked({*ours.issued, *theirs.issued}, revoked)
     return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked, issued=issued)
 

@@ -1,13 +1,14 @@
-"""Declares a key of the inventory on the field that holds its value.
+"""Turns dataclass fields into keys of the inventory, the YAML file that describes a cluster.
 
     @frozen(kw_only=True)
     class Zookeeper:
         tick_time: int = setting(2000, Integer(100, 60_000), "Length of a tick in milliseconds.")
 
-That line is the whole declaration. Reading, the error messages, the JSON Schema and docs/reference/inventory.md follow
-from it, and list the keys in the order of the fields. A field with a plain default is not a key.
+That one line declares the key `tick_time`: its default, its `Kind` (the type of value), and its description. The parser
+of the inventory, its error messages, the JSON Schema and docs/reference/inventory.md are all derived from such lines.
+Keys are listed in the order of the fields. A field with a plain default, without `setting`, is not a key.
 
-A key that must be given has no default, and is written with `dataclasses.field` itself. Only in that form do type
+A required key has no default, and is declared with `dataclasses.field` instead of `setting`. Only in that form do type
 checkers see that the constructor needs the argument:
 
         username: str = field(metadata=inventory_key(Text("a user name"), "User name.", example="deploy"))
@@ -36,45 +37,47 @@ class KeyOptions(TypedDict, total=False):
     """The optional arguments of `setting` and `inventory_key`."""
 
     example: str
-    """A value as YAML text. Give one if the default does not show what a value looks like."""
+    """An example value as YAML text. Give an example if the default does not show what a value looks like."""
     synonyms: tuple[str, ...]
     """Other names under which the key is accepted."""
     common: bool
     """Whether most operators need the key."""
     name: str
-    """The name of the key, if the field cannot have it because it is a keyword of Python."""
+    """The name of the key, if it differs from the field's name. A field cannot be named after a Python keyword."""
     key_default: Any
-    """The default that the inventory's documentation shows, where that is not the field's default.
+    """The default that the inventory's documentation shows, if that differs from the field's default.
 
-    Give it if the loader of the inventory computes the field's value. It is one of three things: a word such as `auto`;
-    `REQUIRED`; or None, for a key that may be left out or be `null`.
+    Use this option if the field's value is computed when the inventory is loaded. It can be a word such as `auto`, or
+    `REQUIRED`, or None. None means that the key may be left out or be `null`.
     """
 
 
 def setting(default: Value, kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Value:
     """Return a dataclass field that is also a key of the inventory.
 
-    `kind` reads and checks the value. `doc` describes the key to operators, in the reference and in their editors.
+    `kind` reads and checks the value. `doc` describes the key to operators, in the reference page and in their text
+    editors.
 
-    Like `dataclasses.field`, this is annotated as returning the default, so that mypy checks it against the field.
+    As with `dataclasses.field`, the annotated return type is the default's type. This makes mypy check the default
+    against the field's type.
     """
     metadata = inventory_key(kind, doc, **options)
     if isinstance(default, Mapping):
-        # A mapping cannot be hashed, so dataclasses accept it only from a factory.
+        # Dataclasses refuse an unhashable default, such as a mapping, unless it comes from a factory.
         return cast(Value, dataclasses.field(default_factory=lambda: default, hash=False, metadata=metadata))
     return dataclasses.field(default=default, metadata=metadata)
 
 
 def inventory_key(kind: Kind, doc: str, **options: Unpack[KeyOptions]) -> Mapping[str, Any]:
-    """Return the `metadata` that makes a `dataclasses.field` a key. The arguments are those of `setting`."""
+    """Return the `metadata` that turns a `dataclasses.field` into a key. See `setting` for the arguments."""
     return {_METADATA_NAME: (kind, doc, options)}
 
 
 class Key:
-    """A key of the inventory, with everything that the reader, the JSON Schema and the reference page need.
+    """A key of the inventory, with everything that the parser, the JSON Schema and the reference page need.
 
-    `collect_keys` makes these from fields. Create one yourself only for a key whose value no field holds. The arguments
-    are described in `setting` and `KeyOptions`.
+    `collect_keys` creates these objects from dataclass fields. Create a `Key` directly only if no field stores the
+    key's value. The arguments are described in `setting` and `KeyOptions`.
     """
 
     def __init__(
@@ -97,7 +100,7 @@ class Key:
         self.synonyms = synonyms
         self.common = common
         self.field_name = field_name
-        """The field on which the key is declared, or None if it has none."""
+        """The name of the field that declares the key, or None if the key has no field."""
 
     @property
     def required(self) -> bool:
@@ -110,7 +113,7 @@ class Key:
 
 
 def collect_keys(model: type[Any]) -> list[Key]:
-    """Return the keys that the body of a dataclass declares, in their order there. Keys are not inherited."""
+    """Return the keys that a dataclass declares, in the order of its fields. Inherited fields are left out."""
     fields = {field.name: field for field in dataclasses.fields(model)}
     own_fields = [fields[name] for name in model.__annotations__ if name in fields]
     return [_create_key(field) for field in own_fields if _METADATA_NAME in field.metadata]

@@ -1,15 +1,15 @@
 """Validates the values that an inventory gives to flags of mesos-master and mesos-agent.
 
-A master or agent does not start with an invalid value, and all hosts get the same flags. So a typing error must be
-found while the inventory is read.
+A master or agent does not start if a flag has an invalid value. All hosts get the same flags, so one typing error could
+stop them all. That is why the values are checked as early as when the inventory is read.
 
-The *catalogues* are the files `*-flags.txt` next to this module. They list each program's flags, with the type of every
-flag that is not free text: `boolean`, `duration`, `integer`, `number`, `size`, `rate`, `percentage`, or the allowed
-words with `|` between them. The syntax of these types is that of Apache Mesos (Duration, Bytes and flags in
-3rdparty/stout, and docs/configuration). Any value may also be `file:///path`, and the program then reads it from that
-file.
+The *catalogues* are the files `*-flags.txt` next to this module. They list each program's flags. Unless a flag takes
+free text, its name is followed by its type: `boolean`, `duration`, `integer`, `number`, `size`, `rate`, `percentage`,
+or the allowed words with `|` between them. The syntax of the values follows Apache Mesos (see 3rdparty/stout and
+docs/configuration in its source). Any value may also be `file:///path`, which makes the program read the real value
+from that file.
 
-"Bundled" programs are mesosctl's own master, agent and Marathon. Clusterd is a fork of Apache Mesos.
+The module also knows Marathon's flags, and finds flags that mesosctl's own master, agent and Marathon do not implement.
 """
 
 from __future__ import annotations
@@ -64,7 +64,7 @@ class _Duration(Text):
 
 
 class _BooleanFlag(ScalarKind):
-    """A boolean flag. It accepts the inventory's spellings, such as `yes`, and returns one that the programs accept."""
+    """A boolean flag. It accepts the inventory's spellings, such as `yes`, and converts them to `true` or `false`."""
 
     expected = Boolean.expected
 
@@ -81,7 +81,10 @@ KINDS: Mapping[str, ScalarKind] = {
     "rate": Text("a rate such as 1/10mins", rf"[0-9]+/{_DURATION}"),
     "percentage": Text("a percentage such as 95%", r"[0-9]+(\.[0-9]+)?%"),
 }
-"""The validator for each type name in the catalogues. A validator is called a "kind", and raises `Wrong`."""
+"""The validator for each type name in the catalogues.
+
+A validator is called a "kind". It raises `Wrong` for an invalid value.
+"""
 DURATION = KINDS["duration"]
 SIZE = KINDS["size"]
 
@@ -94,7 +97,7 @@ LIBPROCESS_SWITCHES = frozenset(
         *("SSL_VERIFY_CERT", "SSL_VERIFY_IPADD", "SSL_VERIFY_SERVER_CERT"),
     )
 )
-"""The environment variables of libprocess, Mesos' networking library, that have a boolean value."""
+"""The boolean environment variables of libprocess, which is Mesos' networking library."""
 
 ISOLATORS = frozenset(
     (
@@ -112,30 +115,31 @@ ISOLATORS = frozenset(
 
 
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
-"""The flags that Clusterd adds to master and agent, each with the name of its type. That is "" for free text."""
+"""The flags that Clusterd, a fork of Apache Mesos, adds to master and agent. Each maps to its type name or ""."""
 
 
 @cache
 def load_mesos_flags(program: str) -> Mapping[str, str]:
-    """Return the flags of `master` or `agent`, each with the name of its type. That is "" for free text."""
+    """Return the type name of each flag of `master` or `agent`. The type name is "" if the flag takes free text."""
     return {**_read_catalogue(f"mesos-{program}"), **CLUSTERD_FLAGS}
 
 
 @cache
 def load_marathon_flags() -> frozenset[str]:
-    """Return the names of the bundled Marathon's flags, including `disable_NAME` for each boolean flag."""
+    """Return the flag names of mesosctl's own Marathon, including `disable_NAME` for each boolean flag."""
     kinds = _read_catalogue("marathon")
     return frozenset(kinds) | {f"disable_{name}" for name, kind in kinds.items() if kind == "boolean"}
 
 
 def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
-    """Yield those of `flags` that the bundled `master`, `agent` or `marathon` accepts but does not implement.
+    """Yield the flags in `flags` that mesosctl's own `master`, `agent` or `marathon` accepts but does not implement.
 
-    Each result has the flag's name, the phrase by which a message refers to the flag or its value, and the reason. A
-    flag that is set to its default is not reported.
+    Each result has three parts: the flag's name, a description of the unsupported flag or value for use in a message,
+    and the reason. A flag that is set to its default is not reported.
 
-    `unsupported-flags.txt` is generated from the runtime's declarations. Its columns are the program, the flag, an item
-    of the flag's comma-separated value (empty if the whole flag is unsupported), the default, and the reason.
+    The file `unsupported-flags.txt` is generated from the flag declarations of those programs. Its columns are the
+    program, the flag, an item, the default, and the reason. If the item is empty, the whole flag is unsupported.
+    Otherwise the flag takes a comma-separated list, and only that item of the list is unsupported.
     """
     if not flags:
         return
@@ -156,16 +160,16 @@ def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[t
 
 
 def _read_catalogue(program: str) -> Mapping[str, str]:
-    """Return the flags in the file `PROGRAM-flags.txt`, each with the name of its type."""
+    """Return the type name of each flag in the file `PROGRAM-flags.txt`."""
     lines = Path(__file__).with_name(f"{program}-flags.txt").read_text(encoding="ascii").splitlines()
     return {name: kind for name, _, kind in (line.partition(" ") for line in lines)}
 
 
 class FlagValue(Free):
-    """Reads the value of a flag of `master` or `agent`, and checks it against the flag's type.
+    """Reads the value of a flag of `master` or `agent`, and checks the value against the flag's type.
 
-    The base class `Free` accepts any text, and returns `INVALID` once it has reported an error. The flag's name is the
-    last part of the key's path.
+    The base class `Free` accepts any text on one line. For anything else, it reports an error and returns `INVALID`.
+    `path` is the list of YAML keys that lead to the value, so its last part is the flag's name.
     """
 
     def __init__(self, program: str) -> None:

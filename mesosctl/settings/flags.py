@@ -1,13 +1,14 @@
 """Validates the names in an inventory's free-form mappings of flags, for Mesos, Marathon and ZooKeeper.
 
-Some flags are *owned*: another key of the inventory sets them, so they are refused here. The tables `OWNED_…` map each
-such flag to the key that the error message recommends instead. A name is refused by raising
-`Wrong(message, suggestion, expected)`.
+Some flags are *owned* by another part of the inventory, and must not appear in such a mapping. For example, the
+master's flag `port` is set by the key `mesos.master.port`. The tables `OWNED_…` map each owned flag to what the error
+message recommends instead. A parser refuses a name by raising `Wrong(message, suggestion, expected)`.
 
-Mesos silently ignores an unknown `MESOS_*` variable, so a misspelled name must be found here. The files
-`mesos-master-flags.txt` and `mesos-agent-flags.txt` list all flags of Apache Mesos from 1.11 to its main branch,
-including those that need a build option. They also list `jsonp`, which only mesosctl's own master and agent have.
-`mesosctl.settings.flag_values` reads these files, adds the flags of the fork Clusterd, and validates the values.
+Mesos gets its flags as `MESOS_*` environment variables, and silently ignores an unknown variable. So a misspelled name
+must be found here. `load_mesos_flags` returns the known names: all flags of Apache Mesos from 1.11 to its main branch
+(including flags that need a build option), the flags of its fork Clusterd, and `jsonp`, which only mesosctl's own
+master and agent have. They are listed in `mesos-master-flags.txt`, `mesos-agent-flags.txt` and `flag_values.py`, which
+also validates the flags' values.
 """
 
 from __future__ import annotations
@@ -100,16 +101,20 @@ _RENAMED_FLAGS = {
     "executor_secret_key": "jwt_secret_key",
     "user_sorter": "role_sorter",
 }
-"""Flags of earlier Mesos releases, with their current names. Names with `slave` for `agent` are translated in code."""
+"""The old names of flags that Mesos has renamed, each with the current name.
+
+The renames from `slave` to `agent` are not listed, because `MesosFlag.parse` replaces that word.
+"""
 _PRINT_AND_EXIT_FLAGS = frozenset(("help", "version"))
 """Flags that make the program print something and exit. They are refused."""
 
 
 class OwnedName(Text):
-    """Reads the name of a flag or setting, and refuses it if it is in `owned`.
+    """Parses the name of a flag or setting, and refuses the name if it is in `owned`.
 
-    A name may also be written as an environment variable that begins with `prefix`. It is then converted to the flag's
-    name.
+    A name may also be written as an environment variable that begins with `prefix`. For example, `MESOS_WORK_DIR` is
+    converted to `work_dir`. `expected` describes a valid name in error messages, and `pattern` is the regular
+    expression that a name must match.
     """
 
     def __init__(self, expected: str, pattern: str, owned: Mapping[str, str], prefix: str = "") -> None:
@@ -124,6 +129,8 @@ class OwnedName(Text):
 
         if name.startswith("--"):
             raise Wrong("write flags without dashes", name.lstrip("-"))
+        # Only ZooKeeper's table has `clientPort`. The `server.N` lines of zoo.cfg are generated, so they are refused
+        # too.
         is_zookeeper_setting = "clientPort" in self.owned
         if is_zookeeper_setting and re.fullmatch(r"server\.[0-9]+", name):
             raise Wrong(f"`{text}` is derived from the hosts", expected="the role zookeeper and a zookeeper_id")
@@ -133,14 +140,14 @@ class OwnedName(Text):
 
 
 class MesosFlag(OwnedName):
-    """Reads the name of a flag of mesos-master or mesos-agent. `MESOS_NAME` and `LIBPROCESS_NAME` are accepted too."""
+    """Parses the name of a flag of mesos-master or mesos-agent. `MESOS_NAME` and `LIBPROCESS_NAME` work too."""
 
     def __init__(self, program: str, owned: Mapping[str, str]) -> None:
         super().__init__(f"a flag of mesos-{program}", pattern="", owned=owned, prefix="MESOS_")
         self.program = program
 
     def parse(self, text: str) -> str:
-        """Return the current name of the flag. For an unknown flag, raise `Wrong` with the closest name."""
+        """Return the current name of the flag. For an unknown flag, raise `Wrong` and suggest the most similar name."""
         if text in LIBPROCESS_VARIABLES:
             return text
 

@@ -1,13 +1,16 @@
 """Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
 Each `parse_…` function returns the value, normalised if there is more than one way to write it. For invalid text it
-raises `Wrong(message, suggestion, expected)`. All three are optional: a bare `Wrong` makes the report say what the key
-expects.
+raises `Wrong(message, suggestion, expected)`. All three arguments are optional. After a bare `raise Wrong`, the user is
+simply told what a valid value looks like.
 
-The classes, and the constants at the end of the module, are *kinds*: the types of values with which `mesosctl.model`
-declares each key (see `kinds.py`). `Text(expected, pattern, parse)` makes a kind of a description, a regular expression
-and a `parse_…` function. A kind's `read` gets a YAML node, whose `mark` is its line and column. It returns the value,
-or reports an error to the reader and returns `INVALID`.
+A *kind* is a type of value, and each key of the inventory is declared with a kind (see `kinds.py`). Most classes here
+are kinds, and so are the constants at the end of the module. The simplest is `Text(expected, pattern, parse)`, whose
+arguments are a description, a regular expression and a `parse_…` function.
+
+A kind's method `read` gets a YAML node, and `node.mark` is the node's line and column. `read` returns the value. If the
+value is invalid, `read` returns `INVALID` after reporting the error with `reader.error`, which itself returns
+`INVALID`.
 """
 
 from __future__ import annotations
@@ -106,7 +109,7 @@ def parse_domain(text: str) -> str:
 
 
 def parse_host_network(text: str) -> str:
-    """Parse an IPv4 network of /12 to /24 whose addresses can be assigned to a host's own interfaces."""
+    """Parse an IPv4 network with a prefix of /12 to /24. Loopback, multicast and unspecified networks are refused."""
     import ipaddress
 
     try:
@@ -162,7 +165,7 @@ def parse_host_key(text: str) -> str:
     except (binascii.Error, ValueError):
         raise Wrong("the key is incomplete: its base64 text ends early or has invalid characters") from None
 
-    # The decoded key has 4 bytes with the length of its type's name, then that name, then at least 32 bytes of key.
+    # The decoded key consists of the length of the type's name (4 bytes), the type's name, and at least 32 more bytes.
     name_end = 4 + int.from_bytes(blob[:4], "big")
     if blob[4:name_end] != key_type.encode() or len(blob) < name_end + 32:
         raise Wrong(f"the {key_type} key is incomplete")
@@ -231,7 +234,7 @@ def parse_sha256(text: str) -> str:
 
 
 class ProxyAddress(NamedTuple):
-    """A proxy's address, with credentials if it contains them."""
+    """A proxy's URL, and the user name and password if the address in the inventory includes them."""
 
     url: ProxyUrl
     username: str | None
@@ -243,7 +246,7 @@ class ProxyAddress(NamedTuple):
 class ProxyAddressKind(ScalarKind):
     """Reads a proxy's address, `http://[user:password@]host:port`.
 
-    Error messages never repeat the text, because it may contain a password.
+    Error messages never repeat the address, because the address may contain a password.
     """
 
     expected = "http://HOST:PORT/ or https://HOST:PORT/"
@@ -255,7 +258,8 @@ class ProxyAddressKind(ScalarKind):
     def parse(self, text: str) -> ProxyAddress:
         """Split the text into the proxy's URL and its credentials. The scheme defaults to http, but a port is required.
 
-        The `mark` of the result is a placeholder, which `read` replaces.
+        This method does not know where the text is in the inventory. So the result's `mark` is a placeholder, and
+        `read` fills in the real position.
         """
         match = re.fullmatch(r"(?:([A-Za-z][A-Za-z0-9+.-]*)://)?(?:(.*)@)?([^@/?#]*)/?", text)
         if not match and re.search(r"\.pac$|/wpad\.dat$", text, re.IGNORECASE):
@@ -300,8 +304,8 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 class _File(ScalarKind):
     """Base of the kinds whose text is the path of a file on the machine that runs mesosctl.
 
-    A relative path starts at the inventory's folder. `register_file` resolves it, and records it among the files that a
-    copy of the inventory needs.
+    A relative path starts at the inventory's folder. `register_file` resolves the path. It also records that the
+    inventory depends on the file, because whoever copies the inventory needs that file too.
     """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
@@ -327,7 +331,7 @@ class FilePath(_File):
     expected = "a path on this machine"
 
     def _read_file(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
-        # Unlike `Path.is_file`, this never raises an error for an impossible name, such as one that is too long.
+        # `Path.is_file` would raise an error for an impossible name, such as a name that is too long.
         if not os.path.isfile(file):
             reader.warning(mark, f"the file {file} does not exist")
         return file
@@ -418,7 +422,7 @@ class TarballFile(Text):
         if text is INVALID or "://" in text:
             return text
         file = register_file(text, reader)
-        # Unlike `Path.is_file`, this never raises an error for an impossible name, such as one that is too long.
+        # `Path.is_file` would raise an error for an impossible name, such as a name that is too long.
         if not os.path.isfile(file):
             return reader.error(node.mark, f"the file {file} does not exist")
         return str(file.absolute())
@@ -432,8 +436,8 @@ class ResourceValue(Kind):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         """Return the amount in Mesos' syntax, without white space.
 
-        The resource's name, which is the last part of `path`, limits the form: `cpus`, `mem`, `disk` and `gpus` must be
-        numbers, and `ports` must be ranges.
+        The last part of `path` is the resource's name, and some names allow only one form. `cpus`, `mem`, `disk` and
+        `gpus` must be numbers, and `ports` must be ranges.
         """
         text = self._convert_to_text(node)
         if text is None:
@@ -528,7 +532,7 @@ INPUT_LIMITS = MapOf(WORD, COUNT, "a mapping of the names of limits to numbers")
 
 
 class AttributeValue(ScalarKind):
-    """Reads the value of an agent's attribute. It must not contain `;`, with which Mesos separates attributes."""
+    """Reads the value of an agent's attribute. The value must not contain `;`, which is Mesos' separator."""
 
     expected = "text without `;`"
 

@@ -1,8 +1,10 @@
 """Parses and formats host entries, which describe a host in one word: `[NAME=][USER@]ADDRESS[:PORT]`.
 
-The inventory's lists of hosts consist of such entries, and so do the arguments of `mesosctl init`. An entry for
-ZooKeeper may also be a part of a zk:// URL, or have the two ports of a server line in zoo.cfg. `host_range.py` expands
-a word that stands for several hosts. Invalid text raises `Wrong(message, suggestion, expected)`.
+The inventory's lists of hosts consist of such entries, and so do the arguments of `mesosctl init`. Two more forms are
+accepted for ZooKeeper hosts: a comma-separated piece of a zk:// URL, and `HOST:2888:3888` as in zoo.cfg.
+
+A range such as `10.0.0.21-40` stands for several hosts, and `host_range.py` expands it. Invalid text raises the
+exception `Wrong(message, suggestion, expected)`.
 """
 
 from __future__ import annotations
@@ -32,8 +34,10 @@ class HostEntry(NamedTuple):
     user: str | None = None
     port: int | None = None
     scheme: str = ""
-    """"zk://" or "". The URL `zk://HOST:2181,HOST:2181/mesos` is read as two entries: the first has the scheme, and the
-    last has `zk_path`.
+    """Either "zk://" or "".
+
+    The URL `zk://HOST:2181,HOST:2181/mesos` is read as two entries. The first entry has the `scheme`, and the last
+    entry has the `zk_path`.
     """
     zk_path: str = ""
     peer_ports: tuple[int, ...] = ()
@@ -45,7 +49,7 @@ class HostEntry(NamedTuple):
 
     @property
     def destination(self) -> str:
-        """`ADDRESS[:PORT]`."""
+        """The entry as `ADDRESS[:PORT]`, without its name and user."""
         return format_entry(HostEntry(self.address, port=self.port))
 
     @property
@@ -97,8 +101,8 @@ def format_entry(entry: HostEntry) -> str:
 def resolve_named_entries(entries: Sequence[HostEntry]) -> list[HostEntry]:
     """Return the entries, with each reference to a host's name replaced by that host's address.
 
-    For example, the entry `m1` gets the address 10.0.0.1 if another entry is `m1=10.0.0.1`. It also gets that entry's
-    port, unless it has its own.
+    For example, if one entry is `m1=10.0.0.1:2222`, then the entry `m1` gets the address 10.0.0.1 and the port 2222.
+    The entry `m1:22` gets that address too, but keeps its own port.
     """
     named = {entry.name.lower(): entry for entry in entries if entry.name}
 
@@ -110,7 +114,7 @@ def resolve_named_entries(entries: Sequence[HostEntry]) -> list[HostEntry]:
 
 
 def merge_entries(first: HostEntry, second: HostEntry) -> HostEntry:
-    """Combine two entries for the same host, taking the name, user and port from whichever has them.
+    """Combine two entries for the same host. A name, user or port that `first` lacks is taken from `second`.
 
     Raises `Wrong` if the entries contradict each other.
     """
@@ -134,7 +138,11 @@ def _is_ipv6(text: str) -> bool:
 
 
 def _parse_name(text: str) -> str:
-    """Parse a host's name. An IPv4 address is accepted, because a host that was listed by its address has that name."""
+    """Parse the NAME of an entry.
+
+    An IPv4 address is accepted as a name. A host that was first listed without a name is named after its address, so
+    the name of an existing host may be an address.
+    """
     return _parse_part(form.IP_ADDRESS if re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text) else form.HOST_NAME, text)
 
 
@@ -146,7 +154,7 @@ def _parse_user(text: str) -> str:
 
 
 def _parse_part(kind: Text, text: str) -> str:
-    """Parse one part of an entry. An error describes that part instead of the whole entry."""
+    """Parse one part of an entry with the validator `kind`. An error describes that part, not the whole entry."""
     try:
         value: str = kind.parse(text)
     except Wrong as wrong:
