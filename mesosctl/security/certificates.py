@@ -67,17 +67,19 @@ def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
-    signer = x509.load_pem_x509_certificate(ca.certificate.encode())
+    ca_certificate = x509.load_pem_x509_certificate(ca.certificate.encode())
     key = _generate_key()
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, *([ExtendedKeyUsageOID.CLIENT_AUTH] if as_client else [])]
-    identifier = signer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
+    ca_key_identifier = ca_certificate.extensions.get_extension_for_class(x509.SubjectKeyIdentifier).value
 
     builder = (
-        _start_certificate(_make_x509_name(names[0]), signer.subject, key, now, HOST_CERTIFICATE_LIFETIME)
+        _start_certificate(_make_x509_name(names[0]), ca_certificate.subject, key, now, HOST_CERTIFICATE_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(x509.SubjectAlternativeName([_make_alternative_name(name) for name in names]), critical=False)
         .add_extension(x509.ExtendedKeyUsage(usage), critical=False)
-        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(identifier), critical=False)
+        .add_extension(
+            x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(ca_key_identifier), critical=False
+        )
     )
     identity = _sign_certificate(builder, key, signing_key=_load_private_key(ca))
     return Certified(identity, keystore="", names=names, until=(now + HOST_CERTIFICATE_LIFETIME).timestamp())

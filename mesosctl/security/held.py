@@ -27,15 +27,17 @@ def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
 
     `held` maps each host's name to its files. Revoked certificates are dropped, whether they are stored or installed.
     """
-    revoked = {entry for revocation in vault.revoked for entry in revocation.certificates}
+    revoked_fingerprints = {entry for revocation in vault.revoked for entry in revocation.certificates}
     hosts = {
-        name: stored for name, stored in vault.hosts.items() if fingerprint(stored.identity.certificate) not in revoked
+        name: stored
+        for name, stored in vault.hosts.items()
+        if fingerprint(stored.identity.certificate) not in revoked_fingerprints
     }
 
     for host, files in held.items():
         # An interrupted renewal leaves a host with two certificates. Sort them so that the later expiry time wins.
         for holder, certified in sorted(_find_valid_certificates(vault, host, files), key=lambda item: item[1].until):
-            if fingerprint(certified.identity.certificate) not in revoked:
+            if fingerprint(certified.identity.certificate) not in revoked_fingerprints:
                 hosts[holder] = _adopt_keystore(vault, certified, files.keystore)
     return replace(vault, hosts=hosts)
 
@@ -111,5 +113,7 @@ def _adopt_keystore(vault: Vault, certified: Certified, keystore: str) -> Certif
     """
     if keystore in ("", certified.keystore):
         return certified
-    fits = certificates.is_keystore_of(keystore, certified.identity, vault.trusted, password=vault.keystore)
-    return replace(certified, keystore=keystore) if fits else certified
+    has_right_content = certificates.is_keystore_of(
+        keystore, certified.identity, vault.trusted, password=vault.keystore
+    )
+    return replace(certified, keystore=keystore) if has_right_content else certified

@@ -28,10 +28,12 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """
     # A `Secret` consists of a reference, which says where the secret comes from, and a value. For all secrets from the
     # vault, the reference is the vault's file.
-    source = f"file:{ClusterState(cluster.state_dir).secrets}"
-    cluster = _remove_vault_settings(cluster, source)
+    vault_reference = f"file:{ClusterState(cluster.state_dir).secrets}"
+    cluster = _remove_vault_settings(cluster, vault_reference)
 
-    generated_credentials = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
+    generated_credentials = {
+        name: Secret(vault_reference, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)
+    }
     # With `operators="all"`, people and their tools must authenticate for every request, even a read-only request.
     declared_authentication = cluster.mesos.authentication or Authentication(
         credentials=MappingProxyType({}), operators="all"
@@ -46,13 +48,13 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     # The vault keeps its secrets in "generations", and each generation has a password for ZooKeeper. During a rotation
     # there are two generations. The first is in use, so its password becomes the main login.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
-    login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
+    login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(vault_reference, password)) for password in passwords)
     zookeeper = cluster.zookeeper
     if not zookeeper.credentials:
         zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(other_logins))
 
     hosts = tuple(
-        replace(host, certificate=certified.identity.certificate, key=Secret(source, certified.identity.key))
+        replace(host, certificate=certified.identity.certificate, key=Secret(vault_reference, certified.identity.key))
         if host.roles & MESOS_ROLES and (certified := vault.find_certificate(host.name))
         else host
         for host in cluster.hosts
@@ -63,14 +65,16 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         vault=vault,
         hosts=hosts,
         mesos=replace(
-            cluster.mesos, authentication=authentication, tls=Tls(certificate=source, key=source, ca=vault.trusted)
+            cluster.mesos,
+            authentication=authentication,
+            tls=Tls(certificate=vault_reference, key=vault_reference, ca=vault.trusted),
         ),
         zookeeper=zookeeper,
         marathon=cluster.marathon if cluster.moving else _secure_marathon(cluster.marathon, vault),
     )
 
 
-def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
+def _remove_vault_settings(cluster: AnyCluster, vault_reference: str) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that an earlier `apply_vault` has added.
 
     If these settings stayed, they would be mistaken for explicit settings of the inventory, and would win over the new
@@ -80,8 +84,10 @@ def _remove_vault_settings(cluster: AnyCluster, source: str) -> AnyCluster:
     if not (cluster.vault and authentication):
         return cluster
 
-    credentials = {name: secret for name, secret in authentication.credentials.items() if secret.reference != source}
-    if zookeeper.credentials and zookeeper.credentials.password.reference == source:
+    credentials = {
+        name: secret for name, secret in authentication.credentials.items() if secret.reference != vault_reference
+    }
+    if zookeeper.credentials and zookeeper.credentials.password.reference == vault_reference:
         zookeeper = replace(zookeeper, credentials=None, other_logins=())
 
     generated_flags = {} if cluster.moving else _make_marathon_flags(cluster.marathon, cluster.vault)

@@ -100,11 +100,11 @@ def parse(content: bytes) -> Vault:
         )
         # `Vault.authorities` skips a CA whose certificate cannot be parsed.
         has_all_cas = len(vault.authorities) == len(vault.generations)
-        is_whole = has_all_cas and set(PRINCIPALS).issubset(vault.passwords)
+        is_complete = has_all_cas and set(PRINCIPALS).issubset(vault.passwords)
     except (TypeError, LookupError, AttributeError) as error:
         raise ValueError(error) from None
 
-    if not is_whole:
+    if not is_complete:
         raise ValueError("an authority or a password is missing")
     return vault
 
@@ -197,9 +197,9 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
         vault = Vault(generations=(create_generation(cluster.name, now),), hosts={}, keystore=generate_password())
 
     needs = {need.holder: need for need in list_needed_certificates(cluster, domains)}
-    certified: dict[str, Certified] = {}
+    certificate_by_holder: dict[str, Certified] = {}
     for need in needs.values():
-        certified |= _provide_certificates(vault, need, now)
+        certificate_by_holder |= _provide_certificates(vault, need, now)
 
     # A host has left the cluster if neither `HOST` nor `agent@HOST` needs a certificate any more. One revocation covers
     # both holders.
@@ -213,7 +213,7 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     # agent, and still knows the servers' secrets.
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
-    return replace(vault, hosts=certified, revoked=revoked, issued=drop_revoked(issued, revoked))
+    return replace(vault, hosts=certificate_by_holder, revoked=revoked, issued=drop_revoked(issued, revoked))
 
 
 def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:

@@ -78,12 +78,14 @@ def _fill_in_ca_keys(donor: Vault, vault: Vault) -> Vault:
     The two vaults need not be at the same step. So even an outdated export can supply the key of a CA that is still
     valid.
     """
-    with_key = {
+    generations_with_key = {
         generation.authority.certificate: generation
         for generation in (*donor.generations, *vault.generations)
         if generation.authority.key
     }
-    generations = tuple(with_key.get(generation.authority.certificate, generation) for generation in vault.generations)
+    generations = tuple(
+        generations_with_key.get(generation.authority.certificate, generation) for generation in vault.generations
+    )
     return replace(vault, generations=generations)
 
 

@@ -127,8 +127,8 @@ def load_mesos_flags(program: str) -> Mapping[str, str]:
 @cache
 def load_marathon_flags() -> frozenset[str]:
     """Return the flag names of mesosctl's own Marathon, including `disable_NAME` for each boolean flag."""
-    kinds = _read_catalogue("marathon")
-    return frozenset(kinds) | {f"disable_{name}" for name, kind in kinds.items() if kind == "boolean"}
+    type_names = _read_catalogue("marathon")
+    return frozenset(type_names) | {f"disable_{name}" for name, kind in type_names.items() if kind == "boolean"}
 
 
 def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
