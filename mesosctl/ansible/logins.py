@@ -1,8 +1,10 @@
-"""Translates the way in which Ansible logs in to a host into the host's `ssh` settings in a mesosctl inventory.
+"""Translates Ansible's login options for a host into the host's `ssh` settings in a mesosctl inventory.
 
-Ansible takes each option from a host variable, which may have several names, or else from its configuration and command
-line (`mesosctl.ansible.configured`). The Ansible roles and the inventory that is exported from them must agree on the
-user, port, address and bastion, because the cluster's servers store these in their record of the members.
+Ansible takes each option from a host variable. The port, for example, comes from `ansible_ssh_port` or `ansible_port`.
+If no variable sets the option, Ansible's configuration and command line apply (see `mesosctl.ansible.configured`).
+
+The cluster stores each member's user, port, address and bastion. So mesosctl's Ansible roles must arrive at the same
+four values as an exported inventory does, and both use this module.
 """
 
 from __future__ import annotations
@@ -42,11 +44,15 @@ SSH_CONNECTION_PLUGINS = ("ssh", "smart", "paramiko", "paramiko_ssh")
 SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
 """The flags of ssh(1), in the notation of getopt."""
 KEYWORDS = {"-l": "user", "-p": "port", "-i": "identityfile", "-J": "proxyjump"}
-"""The keywords of ssh_config(5) that flags stand for."""
+"""For each of these flags of ssh, the keyword of ssh_config(5) that has the same meaning."""
 
 
 class Login:
-    """How Ansible logs in to one host. `configured` has the options that apply where no variable sets them."""
+    """How Ansible logs in to one host.
+
+    `name` and `variables` are the host's name and variables in Ansible. `configured` has the options from Ansible's
+    configuration and command line, which apply unless a variable overrides them.
+    """
 
     def __init__(self, name: str, variables: Mapping[str, Any], configured: Mapping[str, str]) -> None:
         self._variables = variables
@@ -64,10 +70,12 @@ class Login:
         return (self.option("connection") or "ssh").rpartition(".")[2] in SSH_CONNECTION_PLUGINS
 
     def get_route_settings(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the `ssh` settings that are the same for every operator: user, port, and if needed address and jump.
+        """Return the host's `ssh` settings that are the same for every operator.
 
-        `address` is the host's address in the cluster. `shared` is the Ansible variable `mesosctl_cluster.ssh`, with
-        the settings for all hosts.
+        These are `user` and `port`, and if needed also `address` and `jump` (the bastions).
+
+        The parameter `address` is the host's address in the cluster. `cluster_ssh` is the Ansible variable
+        `mesosctl_cluster.ssh`, which has the settings for all hosts.
         """
         if not self.is_over_ssh:
             user = self._variables.get("ansible_user") or shared.get("user", "root")
@@ -83,14 +91,17 @@ class Login:
         return route
 
     def get_file_settings(self) -> dict[str, str]:
-        """Return the `ssh` settings that refer to files on this control machine: `key` and `config`."""
+        """Return the `ssh` settings that refer to files on the operator's machine: `key` and `config`."""
         key = self.option("private_key_file") or self._arguments.get("identityfile")
         files = {"key": key, "config": self._arguments.get("-F")}
         return {name: _make_absolute(path) for name, path in files.items() if path and path != "none"}
 
     @property
     def jump(self) -> str:
-        """The bastions in the form of `ssh.jump`, or "" if there are none or that setting cannot express them."""
+        """The host's bastions, as a value for the setting `ssh.jump`.
+
+        The value is "" if there are no bastions, or if that setting cannot express them.
+        """
         jump = self._arguments.get("proxyjump") or _extract_bastion(self._arguments.get("proxycommand", ""))
         try:
             return "" if jump == "none" else formats.parse_jump(jump)
@@ -120,12 +131,13 @@ class Login:
     def _get_variable(self, name: str) -> object:
         try:
             return self._variables.get(name)
-        # The value may need a play's variables, which Ansible has only for the task's own host.
+        # The value may be a template that refers to a play's variables. Ansible has those only for the task's own host,
+        # so the evaluation can fail for other hosts.
         except Exception:
             return None
 
     def _default_user(self) -> str:
-        """Return the user that ssh chooses if it is given none: the one from ssh_config, or else the local user."""
+        """Return the user that ssh logs in as by default: the user in ssh_config, or else the local user."""
         configuration = _load_ssh_config(self._arguments.get("-F", "~/.ssh/config"))
         return (configuration and configuration.find_settings(self.destination).user) or getpass.getuser()
 
@@ -134,8 +146,11 @@ class Login:
 def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
     """Parse arguments of ssh into a mapping from option to value. As in ssh, an option's first value counts.
 
-    The key is the lower-case keyword of ssh_config for `-o` and for the flags in `KEYWORDS`, and otherwise the flag
-    itself. The operands are under the key "". The result is empty if the arguments are invalid.
+    For example, `-p 22 -o User=me -F file host` gives `{"port": "22", "user": "me", "-F": "file", "": "host"}`. Options
+    that are given with `-o`, and the flags in `KEYWORDS_BY_FLAG`, are stored under the lower-case keyword of
+    ssh_config. Other flags are stored under the flag itself, and the operands under "".
+
+    The result is empty if the arguments are invalid.
     """
     try:
         flags, operands = getopt.gnu_getopt(shlex.split(arguments), SSH_FLAGS)
@@ -154,11 +169,12 @@ def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
 def _extract_bastion(proxy_command: str) -> str:
     """Return the bastion of a ProxyCommand `ssh -W %h:%p BASTION`, or "" for any other command.
 
-    That is the form which Ansible's manual recommends.
+    Ansible's manual recommends this form of ProxyCommand.
     """
     program, _, arguments = proxy_command.partition(" ")
     parsed = _parse_ssh_arguments(arguments)
     is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
+    # The result can only express a user, a host and a port. It would lose these options.
     needs_more = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
     if not is_forwarding or needs_more:
         return ""
@@ -178,8 +194,9 @@ def _load_ssh_config(path: str) -> SshConfiguration | None:
 
 
 def _make_absolute(path: str) -> str:
-    """Return a path that is absolute or begins with `~`.
+    """Make a path absolute, unless it begins with `~`.
 
-    Ansible resolves relative paths from the working directory, but an inventory resolves them from its own folder.
+    A relative path cannot be copied into a mesosctl inventory. Ansible resolves it from the working directory, but
+    mesosctl would resolve it from the inventory's folder.
     """
     return path if path.startswith("~") else str(Path(path).absolute())

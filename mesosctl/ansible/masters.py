@@ -3,8 +3,8 @@
 mesosctl normally reaches a master's API directly or through an SSH tunnel. Ansible's connections can run programs, but
 cannot carry tunnels. So each request is a small shell program that calls the API locally.
 
-`probe.ask` runs such a program on each host, and returns the values that it has printed with the shell function `tell
-NAME VALUE`.
+`probe.ask` runs such a program on each host. The program reports a result with the shell function `tell NAME VALUE`,
+and `probe.ask` returns the reported values of each host.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from mesosctl.templates.filters import sh
 
 
 class ApisOnHosts(ClusterApis):
-    """The API clients for a playbook's safety checks. Only the master's client differs from the usual one."""
+    """The API clients for a playbook's safety checks. Like `ClusterApis`, but with another client for the master."""
 
     def __init__(self, context: ClusterReader) -> None:
         super().__init__(context.cluster)
@@ -36,7 +36,7 @@ class ApisOnHosts(ClusterApis):
 class _MasterOnHosts(Master):
     """A read-only client of the leading master.
 
-    It sends each request to all masters. Only the leader returns a document, and the others redirect.
+    The client sends each request to all masters. Only the leader returns a JSON document, and the others redirect.
     """
 
     def __init__(self, context: ClusterReader) -> None:
@@ -54,9 +54,10 @@ class _MasterOnHosts(Master):
 
 
 def _build_request_program(cluster: Cluster, host: Host, path: str) -> str:
-    """Return a shell program that requests a path from the master on its own host, and prints the answer.
+    """Return a shell program that requests `path` from the master on `host`, and prints the response.
 
-    The password is passed in the environment, because other users can read command lines.
+    The program must run on that host. It keeps the password in an environment variable, because other users can read
+    command lines.
     """
     login = endpoints.find_login(cluster, Role.MASTER)
     request = local_http.make_request_command(
@@ -71,9 +72,9 @@ def _build_request_program(cluster: Cluster, host: Host, path: str) -> str:
 
 
 def find_masters_without_login(context: ClusterReader, agent: Host) -> list[str]:
-    """Return the names of the masters whose file of credentials lacks this agent.
+    """Return the names of the masters whose credentials file has no entry for this agent.
 
-    The hosts that are selected in `context` are asked. A master that does not answer is not returned.
+    Only the hosts that `context` selects are asked. A master that does not answer is left out of the result.
     """
     path = f"{configuration_directory(context.cluster)}/{logins.FILES[Role.MASTER]}"
     quoted_principal = f'"{agent_principal(agent.name)}"'

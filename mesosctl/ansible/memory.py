@@ -1,8 +1,8 @@
 """Shares values between the processes of one Ansible playbook run, through encrypted files.
 
-Ansible starts a new process for each task and host, so a result such as that of the safety checks cannot stay in
-memory. Ansible's own variables cannot carry it either: it contains passwords and keys, which callbacks and fact caches
-would expose.
+Some results, such as the outcome of the safety checks, are computed once and needed by all tasks. They cannot stay in
+memory, because Ansible starts a new process for each task and host. They cannot be put into Ansible's variables either:
+they contain passwords and keys, and Ansible's callbacks and fact caches would expose those.
 """
 
 from __future__ import annotations
@@ -28,12 +28,13 @@ from mesosctl.model import Cluster
 Value = TypeVar("Value")
 
 _KEY = Fernet.generate_key()
-"""The key that encrypts the files. It is never written to disk, so the files of a killed playbook are useless.
+"""The key that encrypts the files.
 
-Ansible imports this module before it forks its workers, which is why all workers have the same key.
+The key is never written to disk, so nobody can read the files that a killed playbook leaves behind. All workers have
+the same key, because Ansible imports this module before it forks them.
 """
 _RUN_TOKEN = secrets.token_hex(8)
-"""A random value that makes the file names of this playbook run differ from those of any other."""
+"""A random value that goes into each file name, so that two playbook runs never use the same name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +51,7 @@ class RunMemory:
     def once(
         self, name: str, compute: Callable[[], Value], *, is_outdated: Callable[[Value], bool] | None = None
     ) -> Value:
-        """Return a named value, computing it only in the first process that asks. The others wait for it.
+        """Return the value `name`. The first process that asks computes the value, and the others wait for the result.
 
         If `compute` raises MesosctlError, every process gets an error with the same message. A stored value is computed
         again if `is_outdated` returns true for it.
@@ -115,14 +116,15 @@ class _Failure:
 
 
 class _Pickler(pickle.Pickler):
-    """A pickler that also handles those types in mesosctl's model that plain pickle cannot handle."""
+    """A pickler that also handles three types that mesosctl uses and plain pickle cannot store."""
 
     def reducer_override(self, value: Any) -> Any:
         kind = type(value)
         if kind is MappingProxyType:
             return _restore_mapping_proxy, (dict(value),)
         if kind is NotGathered:
-            # This placeholder for a fact raises an error when it is used, so its name is read through `vars`.
+            # `NotGathered` is a placeholder for a host fact that was not gathered. Using it raises an error, so its
+            # name is read through `vars`.
             return NotGathered, (vars(value)["_name"],)
         if kind is Cluster:  # without its cache of derived values
             return _restore_cluster, (

@@ -1,9 +1,11 @@
 """Gives mesosctl's Ansible actions a view of the running playbook: the cluster, Ansible's hosts, and connections.
 
-The cluster is declared either in a mesosctl inventory file, or by Ansible's groups and the variable `mesosctl_cluster`
-(`variables.SETTINGS`). The variable `mesosctl_host` (`variables.HOST`) has the settings of one host. A host can have
-one name in Ansible and another in the cluster, and `Playbook` translates between the two. It also builds the `Gate`,
-which runs the safety checks once for all tasks.
+The user declares the cluster in one of two ways: in a mesosctl inventory file, or with Ansible's groups and variables.
+The variable `mesosctl_cluster` (`variables.SETTINGS`) then has the cluster's settings, and `mesosctl_host`
+(`variables.HOST`) has the settings of one host.
+
+A host can have one name in Ansible and another in the cluster, and `Playbook` translates between the two. `Playbook`
+also builds the `Gate`, which runs the safety checks once for all tasks.
 """
 
 from __future__ import annotations
@@ -37,12 +39,14 @@ from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model import Cluster, Host
 
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
-"""The id of this playbook run. All tasks have the same, because Ansible imports this module before it forks them."""
+"""The id of this playbook run. All tasks get the same id, because Ansible imports this module before it forks."""
 UNDEFINED_VARIABLE_ERRORS = (AnsibleUndefinedVariable, UndefinedError)
 
 
 def open_run_memory() -> RunMemory:
-    """Return the key-value store that all tasks of this playbook run share, although each has its own process."""
+    """Return the key-value store through which the tasks of this playbook run, each in its own process, share
+    results.
+    """
     return RunMemory(internals.get_run_folder())
 
 
@@ -66,7 +70,8 @@ class Playbook:
 
         Plays and roles may declare the cluster differently. The checks run once for each distinct declaration.
         """
-        # The ids of the safety checks that the operator overrides: a list, or a string with commas.
+        # `accepted` has the ids of the failed safety checks that the operator overrides, as a list or as a
+        # comma-separated string.
         accepted = self._templar.template(self._task_vars.get(ACCEPT, []))
         accepted_ids = [str(name) for name in (accepted.split(",") if isinstance(accepted, str) else accepted) if name]
         writes = not internals.is_check_mode(self._action)
@@ -88,14 +93,14 @@ class Playbook:
     def load_cluster(self, *, outsider: str = "") -> Cluster:
         """Return the cluster as it is declared, without contacting any host.
 
-        `outsider` is the name of an Ansible host in none of the cluster's groups, which is then added without a role.
-        It is ignored if the cluster comes from an inventory file.
+        `outsider` may name an Ansible host that is in none of the cluster's groups. That host is then added to the
+        cluster without a role. `outsider` is ignored if the cluster comes from an inventory file.
         """
         if self._inventory:
             return resolve_cluster(load_inventory(self._inventory))
 
-        # `read_declaration` includes this host even if it is in no group. Without an outsider, pass any member, or the
-        # task's own host if there are no members.
+        # `read_declaration` requires one host name, and adds that host if it is in no group. If there is no outsider,
+        # pass any member, so that nothing is added. If there are no members either, pass the task's own host.
         host = outsider or next(iter(self._grouped_hosts), self._task_vars["inventory_hostname"])
         declaration = variables.read_declaration(
             self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
@@ -112,7 +117,7 @@ class Playbook:
     def require_members(self) -> None:
         """Raise InventoryError if none of Ansible's hosts belongs to the cluster.
 
-        Otherwise, host or group names that do not match would let a playbook succeed without doing anything.
+        Without this check, a playbook with mistyped host or group names would succeed without doing anything.
         """
         if any(map(self.is_member, self._all_hosts)):
             return
@@ -125,15 +130,19 @@ class Playbook:
         raise InventoryError("the cluster has no hosts", fix=fix)
 
     def name_in_cluster(self, name: str) -> str:
-        """Return the name in the cluster of the host that Ansible knows by this name."""
-        # `mesosctl_host.name` may depend on Ansible's facts, which are gathered only for the cluster's hosts.
+        """Translate a host's name in Ansible to its name in the cluster."""
+        # `mesosctl_host.name` may refer to Ansible's facts. Facts are gathered only for the cluster's hosts, so the
+        # variable may be undefined for another host. Such a host keeps its name.
         with suppress(*UNDEFINED_VARIABLE_ERRORS):
             return variables.host_name(name, self._hostvars[name])
         return name
 
     @cached_property
     def groups(self) -> Mapping[str, Sequence[str]]:
-        """The hosts of each of the cluster's groups, by the group's standard name, even if the user has renamed it."""
+        """The hosts in each of the cluster's Ansible groups.
+
+        The keys are the standard group names, such as `zookeeper`, even if the user has chosen other names.
+        """
         renamed = self._templar.template(self._task_vars.get(variables.GROUPS, {}))
         return variables.cluster_groups(self._task_vars["groups"], renamed)
 
@@ -149,7 +158,9 @@ class Playbook:
 
     @cached_property
     def _memory(self) -> RunMemory:
-        """The part of the shared store for the tasks that have the same declaration of the cluster as this one."""
+        """This task's namespace in the shared store. Tasks share a namespace if they declare the cluster
+        identically.
+        """
         if not self._inventory:
             document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
             declaration = json.dumps([str(self._folder), document]).encode()
@@ -185,7 +196,8 @@ class Playbook:
         with suppress(*UNDEFINED_VARIABLE_ERRORS):
             return self._evaluate_settings()
 
-        # A variable is undefined, which may be a fact. Gather the facts, once for all tasks, and try again.
+        # The settings refer to an undefined variable, and that variable may be a fact. Gather the facts, once for all
+        # tasks, and try again.
         for name, facts in open_run_memory().once(f"facts of {self._grouped_hosts}", self._gather_facts).items():
             internals.set_host_facts(self._action, name, facts)
         with_facts = self.variables_of(self._task_vars["inventory_hostname"])
@@ -193,11 +205,11 @@ class Playbook:
         return self._evaluate_settings()
 
     def _evaluate_settings(self) -> object:
-        """Evaluate `mesosctl_cluster` and return it. Raises one of `UNDEFINED_VARIABLE_ERRORS` if a variable is
-        missing.
+        """Evaluate `mesosctl_cluster` and return its value.
 
-        Ansible evaluates a variable only when it is read. So every host's `mesosctl_host` is read here too, to find out
-        now whether it needs facts.
+        Raises one of `UNDEFINED_VARIABLE_ERRORS` if the value refers to an undefined variable. Every host's
+        `mesosctl_host` is evaluated too, only to raise that error now. Otherwise Ansible would evaluate `mesosctl_host`
+        later, when it is too late to gather facts.
         """
         settings = self._templar.template(self._task_vars.get(variables.SETTINGS, {}))
         for name in self._grouped_hosts:
@@ -205,7 +217,10 @@ class Playbook:
         return settings
 
     def _gather_facts(self) -> dict[str, Any]:
-        """Gather Ansible's facts in parallel, and return them by name for the cluster's hosts that answer."""
+        """Gather Ansible's facts from the cluster's hosts in parallel, and return them by host name.
+
+        A host that does not answer is left out.
+        """
 
         def gather(action: ActionBase, host_variables: Mapping[str, Any]) -> Any:
             with suppress(AnsibleError):
@@ -233,7 +248,8 @@ class Playbook:
 
     def ansible_name(self, cluster: Cluster, host: Host) -> str | None:
         """Return Ansible's name for a present or former member, or None if Ansible's inventory lacks the host."""
-        # `entry` is the address under which a host is declared. A new host may have taken over a former member's name.
+        # A new host may have taken over a former member's name. So compare `entry` too, which is the address under
+        # which the host is declared.
         is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
         if is_present:
             return self._members.get(host.name)
@@ -250,9 +266,9 @@ class Playbook:
 
     @cached_property
     def _outsiders(self) -> Mapping[str, str]:
-        """Ansible's name for each host outside the cluster, for finding former members.
+        """Ansible's name for each host outside the cluster. `ansible_name` looks for former members here.
 
-        The keys are the name and the address that such a host would have had as a member.
+        Each host has two keys: the name and the address that it would have had as a member.
         """
         ansible_names = {}
         for name in set(self._all_hosts) - set(self._members.values()):

@@ -1,8 +1,9 @@
 """Prepares an inventory that was built from Ansible's variables for being saved as a file.
 
-The *document* is a mesosctl inventory as nested dicts. In it, Ansible has already filled in passwords, and relative
-paths start at the folder of Ansible's inventory. These functions replace each secret with a reference such as
-`env:MESOSCTL_PROXY_PASSWORD`, and adjust the paths to the file's folder. `variables.as_inventory` calls them.
+The *document* is that inventory as nested dicts. It cannot be saved as it is, for two reasons. It contains passwords in
+plain text, and its relative paths start at the folder of Ansible's inventory. These functions replace each secret with
+a reference such as `env:MESOSCTL_PROXY_PASSWORD`, and adjust the paths to the new file's folder. Their caller is
+`variables.export_inventory`.
 """
 
 from __future__ import annotations
@@ -21,11 +22,15 @@ from mesosctl.settings.references import resolve_path
 
 Document = dict[str, Any]
 PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
-"""For each password key of a host's `ssh` section, the option of Ansible that it corresponds to."""
+"""For each password key in a host's `ssh` section, the name of Ansible's corresponding option."""
 
 
 def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
-    """Replace the secrets at these paths of the document with references to environment variables, in place."""
+    """Replace the secrets in the document with references to environment variables, in place.
+
+    `paths` has the keys that lead to each secret, such as `("proxy", "password")`. `proxy` has the document's parsed
+    proxy settings.
+    """
     for path in paths:
         # A secret in the `proxy` section other than `password` is a URL that contains the credentials.
         is_proxy_url = path[0] == "proxy" and path[-1] != "password"
@@ -41,10 +46,10 @@ def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy)
 
 
 def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
-    """Add the key files and passwords with which Ansible logs in to the hosts' `ssh` sections, where those lack them.
+    """Add Ansible's key files and passwords to each host's `ssh` section, unless the section already has them.
 
-    `logins` is keyed by host name. A password becomes a reference to an environment variable, and hosts with the same
-    password share one variable.
+    `logins` tells how Ansible logs in to each host, by host name. A password becomes a reference to an environment
+    variable. Hosts with the same password share one variable.
     """
     shared = document.get("ssh") or {}
     for name, login in logins.items():
@@ -62,18 +67,18 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
                 hosts_by_password.setdefault(password, []).append(name)
 
         for names in hosts_by_password.values():
-            # The variable is named after this path. If there are several passwords, it has the name of the first host
-            # that uses this one.
+            # If all hosts have the same password, the variable is MESOSCTL_SSH_PASSWORD, for example. Otherwise its
+            # name includes the first host that uses the password: MESOSCTL_HOSTS_WEB1_SSH_PASSWORD.
             path = ("ssh", key) if len(hosts_by_password) == 1 else ("hosts", names[0], "ssh", key)
             for name in names:
                 document["hosts"][name]["ssh"][key] = _make_env_reference(path)
 
 
 def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path) -> Any:
-    """Return a copy of a document or of a value in it, with relative paths rewritten to start at the folder `target`.
+    """Return a copy of `value` whose relative paths start at the folder `target`, instead of the folder `source`.
 
-    So far they start at the folder `source`. A string counts as a path only if it refers to one of `files`, which are
-    the files that the inventory is known to use.
+    `value` is a document or any part of a document. `files` are the files that the inventory is known to use. A string
+    counts as a path only if it refers to one of these files.
     """
     if isinstance(value, dict):
         return {key: rebase_paths(item, files, source, target) for key, item in value.items()}
@@ -92,7 +97,7 @@ def rebase_paths(value: Any, files: Collection[Path], source: Path, target: Path
 
 
 def list_secret_variables(text: str) -> list[str]:
-    """Return the names of the environment variables that the secrets in an exported inventory's text refer to."""
+    """Return the names of the environment variables that an exported inventory refers to. `text` is its content."""
     return sorted(set(re.findall(r"\benv:(MESOSCTL_\w+)", text)))
 
 

@@ -1,8 +1,8 @@
 """Implements mesosctl's `Transport` over Ansible's connections, so that one task can query all hosts of the cluster.
 
 The safety checks need the facts of every host, but an Ansible task has a connection only to its own host. A loop with
-`delegate_to` would visit the others one at a time. It also could not send a host a second shell program that depends on
-the output of the first.
+`delegate_to` is no solution. It would visit the hosts one at a time, and could not use the output of one shell program
+to decide which program to send next.
 """
 
 from __future__ import annotations
@@ -24,29 +24,30 @@ from mesosctl.transport import Completed, Connection, TransportError
 
 
 class AnsibleTransport:
-    """Opens connections to the cluster's hosts through Ansible. They can only run shell programs.
+    """Opens connections to the cluster's hosts through Ansible. The connections can only run shell programs.
 
-    `action_on` returns a copy of the task's action that is connected to a host, or None if Ansible does not know the
-    host. It may raise AnsibleError.
+    `action_on(host)` returns a copy of the task's action that is connected to that host, or None if Ansible does not
+    know the host. `action_on` may raise AnsibleError.
     """
 
     def __init__(self, action_on: Callable[[Host], ActionBase | None]) -> None:
         self._action_on = action_on
         self._task_context = contextvars.copy_context()
-        """The context variables for other threads. Ansible keeps the current task in them, and new threads lack
-        them.
+        """A copy of the task's context variables, for use in other threads.
+
+        Ansible keeps the current task in a context variable, and a new thread does not inherit that variable.
         """
         self._one_at_a_time = threading.Lock()
         """Held while a connection is set up, because Ansible's templates and plugin loaders are not thread-safe."""
         self._opened: list[_Connection] = []
 
     def connect(self, host: Host) -> Connection:
-        """Return a connection to a host. Raises TransportError for an unknown host, or one with invalid settings."""
+        """Return a connection to a host. Raises TransportError if the host is unknown or has invalid settings."""
         with self._one_at_a_time:
             context = self._task_context.copy()
             try:
-                # Ansible's errors about templates quote the values of variables, which may be secrets. This replaces
-                # such an error by an InventoryError without them.
+                # Ansible's errors about templates quote the values of variables, and a value may be a secret.
+                # `hide_template_values` replaces such an error by an InventoryError that quotes nothing.
                 with hide_template_values():
                     action = context.run(self._action_on, host)
             except InventoryError as error:

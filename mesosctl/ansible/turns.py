@@ -1,15 +1,16 @@
 """The Ansible action `mesosctl_turns`, which decides in which order the hosts of a play restart a service.
 
     - mesosctl_turns:
-        stage: zookeeper              # the stage of `mesosctl bootstrap` that has the service
-        inventory: inventory.yaml     # as for mesosctl_chapters
+        stage: zookeeper              # the stage of `mesosctl bootstrap` that sets up the service
+        inventory: inventory.yaml     # mesosctl's inventory file, if there is one
       run_once: true
 
-The result is a list of *turns*: groups of hosts that restart at the same time. The rules are those of
-`mesosctl bootstrap` (`mesosctl.engine.rolling`), so a quorum is kept and the leader goes last.
+The result is a list of *turns*: groups of hosts that restart at the same time. The action follows the same rules as
+`mesosctl bootstrap` (see `mesosctl.engine.rolling`), so a quorum is kept and the leader restarts last.
 
-The input is a *look* for each host: the state of its service, which an earlier task has stored by running
-`mesosctl_chapters` with `look: true`. This action itself queries the members of a quorum that are not in the play.
+The input is the state of the service on each host. For the hosts of the play, an earlier task has stored that state, by
+running the action `mesosctl_chapters` with `look: true`. A quorum may also have members outside the play, and this
+action queries those members itself.
 """
 
 from __future__ import annotations
@@ -30,20 +31,24 @@ from mesosctl.resources.types import Service
 from mesosctl.tasks.status import majority
 
 Look = Mapping[str, Any]
-"""A host's name (`host`), the state of its service (`member`), and whether it has changes to apply (`pending`).
+"""The state of the service on one host, with these keys:
 
-`member` has the fields of a `rolling.RollingMember`. Its `mode` is `leader`, `follower` or the like, and is empty if
-the service is not serving.
+- `host`: the host's name in Ansible.
+- `pending`: whether the host has changes to apply.
+- `member`: the fields of a `rolling.RollingMember`. Its `mode` is, for example, `leader` or `follower`, and is empty
+  if the service is not serving.
 """
 Turn = dict[str, Any]
-"""The `hosts` that restart at the same time, and whether to `wait` until their service is ready."""
+"""One turn. The key `hosts` lists its hosts, and `wait` tells whether to wait until their service is ready."""
 
 
 class ActionModule(internals.ConnectionlessAction):
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
-        """Collect the looks of the play's hosts, and return their order in the result's key `turns`."""
+        """Collect the stored states of the play's hosts, and return the order of restarts in the result's key
+        `turns`.
+        """
         result: dict[str, Any] = super().run(tmp, task_vars)
         task_vars = task_vars or {}
         _, arguments = self.validate_argument_spec(
@@ -55,7 +60,8 @@ class ActionModule(internals.ConnectionlessAction):
         stage = tasks.get_stage(arguments["stage"])
 
         with as_task_failure():
-            # A handler runs only on the hosts that were notified, so the others have no look.
+            # If the earlier task was a handler, it ran only on the hosts that were notified. The other hosts have no
+            # stored state.
             stored_looks = (open_run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
             looks = [look for look in stored_looks if look]
 
@@ -73,20 +79,21 @@ class ActionModule(internals.ConnectionlessAction):
 def _look_at_other_members(
     playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
 ) -> tuple[list[str], list[Look]]:
-    """Return Ansible's names of all hosts that run a stage's service, and a look at each of them that `looks` lacks.
+    """Find all hosts that run a stage's service, and query the hosts that are missing from `states`.
 
-    Both lists are empty if the service neither has a quorum nor elects a leader. A host that does not answer gets no
-    look.
+    Return Ansible's names of all hosts of the service, and the states of the queried hosts. A host that does not answer
+    gets no state. Both lists are empty if the service neither has a quorum nor elects a leader.
     """
+    # `quorum_role` is set if the service has a quorum, and `rolling_role` if it only elects a leader.
     role = stage.quorum_role or stage.rolling_role
     if role is None:
         return [], []
 
-    # The result of the playbook's safety checks (the "admission") has the complete cluster.
+    # `get_admission` returns the result of the playbook's safety checks, which includes the complete cluster.
     cluster = playbook.gate.get_admission().cluster
     members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
     looked_at = {look["host"] for look in looks}
-    # The hosts that have no look yet: Ansible's name for each, by its name in the cluster.
+    # For each host that has no state yet, map its name in the cluster to its name in Ansible.
     missing_ansible_names = {host.name: name for name, host in members.items() if name not in looked_at}
     outside: list[Look] = []
 
@@ -111,10 +118,11 @@ def _look_at_other_members(
 def plan_turns(
     looks: Sequence[Look], stage: str, group: Sequence[str] = (), outside: Sequence[Look] = (), *, check: bool = False
 ) -> list[Turn]:
-    """Return the turns in which to restart those hosts in `looks` that have changes to apply.
+    """Return the turns for the hosts in `states` that have changes to apply.
 
-    `stage` is the name of a stage of `bootstrap`. `group` lists all hosts of the service, and `outside` has the looks
-    at those that are not in the play. In check mode (`check`) nothing is really restarted, so all hosts go in one turn.
+    `stage` is the name of a stage of `bootstrap`. `service_hosts` lists all hosts of the service. `other_states` has
+    the states of the service's hosts outside the play. In check mode (`check`) nothing is really restarted, so all
+    hosts get the same turn.
 
     Raises RefusedError if a restart would do harm now.
     """
@@ -126,16 +134,17 @@ def plan_turns(
 
     stage_definition = tasks.get_stage(stage)
     if stage_definition.quorum_role or stage_definition.rolling_role:
-        # A host without a look counts as not serving.
+        # A host whose state is unknown counts as not serving.
         not_serving = dict.fromkeys(group, rolling.RollingMember(mode="", restarts=False))
         everyone = not_serving | _parse_members([*outside, *looks])
         return _plan_rolling_restart(members, everyone, quorum=stage_definition.quorum_role is not None)
 
-    # The service has no leader, so its hosts can restart in batches. `obstacle` says why a restart would do harm.
+    # The service has no leader, so its hosts can restart in batches, unless a host has an `obstacle`. That is a reason
+    # why a restart would do harm.
     for name, member in members.items():
         if member.obstacle:
             raise _make_refusal(name, rolling.make_unsafe_restart_failure(member.obstacle))
-    # Only a restart of Docker stops the tasks on a host.
+    # `ends_tasks` means that the restart stops the host's Mesos tasks. Only Docker's restart does that.
     if sum(member.ends_tasks for member in members.values()) > 1:
         raise RefusedError(
             "Docker was not restarted: that ends tasks on several agents, and the roles cannot wait for their apps",
@@ -150,9 +159,9 @@ def _plan_rolling_restart(
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
-    `in_play` are the hosts to schedule, and `everyone` all hosts of the service. The first turn has the hosts that
-    cannot disturb the service, because they do not serve or need no restart. If the quorum is already lost, it has all
-    hosts. The others follow one by one, the leader last.
+    `in_play` has the hosts that need a turn, and `all_members` has all hosts of the service. The first turn is for the
+    hosts that cannot disturb the service, because they are not serving or need no restart. The other hosts follow one
+    by one, with the leader last. If the quorum is already lost, all hosts are in the first turn.
 
     Raises RefusedError if a restart would break the quorum.
     """
@@ -165,7 +174,8 @@ def _plan_rolling_restart(
 
     planned: list[Turn] = []
     if quorum and len(together) > 1:
-        # Each member becomes ready only once others are up, so start all of them before waiting for any.
+        # A member becomes ready only once other members are up. So these hosts get two turns: the first starts them all
+        # without waiting, and the second waits for them.
         planned.append({"hosts": together, "wait": False})
     if together:
         # Without enough serving members, the service cannot become ready, and waiting would be in vain.

@@ -1,14 +1,15 @@
 """Builds a cluster's declaration from Ansible's groups and variables, for users who have no mesosctl inventory.
 
-    mesosctl_cluster:                    # the keys of an inventory other than hosts
+    mesosctl_cluster:                    # any key of an inventory file, except the lists of hosts
       proxy: {http: "http://proxy:3128", password: "{{ vault_proxy_password }}"}
-    mesosctl_host: {zookeeper_id: 1}     # the keys of a host other than its address and roles
+    mesosctl_host: {zookeeper_id: 1}     # any key of one host, except its address and roles
 
-A host gets its roles from Ansible's groups. These are named like the roles, unless `mesosctl_groups` renames them.
+A host gets its roles from Ansible's groups. For example, a host in the group `zookeeper` runs ZooKeeper. Users can
+choose other group names with the variable `mesosctl_groups`.
 
-The variables are assembled into a *document*, the content that an inventory file would have. It is dumped as YAML and
-read by mesosctl's ordinary inventory loader. The loader reports a problem by line and column, and this module
-translates that position back into the Ansible variable to correct.
+The variables are assembled into a *document*, the content that an inventory file would have. The document is dumped as
+YAML and read by mesosctl's ordinary inventory loader. The loader reports a problem by line and column, and this module
+translates that position back into the Ansible variable that the user must correct.
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.text import list_some, plural, printable_line
 from mesosctl.tasks.components import COMPONENTS
 
+# The names of the Ansible variables that declare a cluster.
 SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"
 GROUPS = "mesosctl_groups"
@@ -53,7 +55,7 @@ KeyPositions = list[tuple[nodes.Mark, KeyPath]]
 
 @dataclass(frozen=True, slots=True)
 class Declared:
-    """A cluster that was read from Ansible's variables, and the warnings about them."""
+    """A cluster that was read from Ansible's variables, and the warnings about those variables."""
 
     cluster: DeclaredCluster
     warnings: tuple[str, ...]
@@ -61,7 +63,7 @@ class Declared:
 
 @dataclass(frozen=True, slots=True)
 class Exported:
-    """The text of an exported inventory, and warnings about hosts that mesosctl cannot log in to with it."""
+    """The text of an exported inventory, and warnings about the hosts that mesosctl will be unable to log in to."""
 
     text: str
     warnings: tuple[str, ...]
@@ -78,8 +80,11 @@ def host_name(inventory_name: str, variables: Variables) -> str:
 def cluster_groups(groups: Mapping[str, Sequence[str]], renamed: object) -> dict[str, list[str]]:
     """Return the hosts of each of the cluster's groups, keyed by the group's standard name.
 
-    `groups` is Ansible's variable `groups`, and `renamed` is the value of `mesosctl_groups`. Raises InventoryError for
-    an unknown group, because a mistyped name would take a role away from all its hosts.
+    `groups` is Ansible's variable `groups`. `renamed` is the value of `mesosctl_groups`, which maps standard group
+    names to the user's names.
+
+    Raises InventoryError for an unknown group name. Ignoring a mistyped name would take the role away from all hosts of
+    that group.
     """
     if not isinstance(renamed, Mapping):
         raise InventoryError("this is not a mapping", where=GROUPS, fix=f"{GROUPS}: {{zookeeper: mesos_zookeeper}}")
@@ -104,13 +109,14 @@ def read_declaration(
     *,
     configured: Mapping[str, str] = NOTHING,
 ) -> Declared:
-    """Read and validate the cluster that Ansible's groups and `settings`, the value of `mesosctl_cluster`, declare.
+    """Read and validate the cluster that Ansible's groups and variables declare.
 
-    `groups` and `variables` are Ansible's `groups` and `hostvars`. `host` is included even if it is in none of the
-    groups, and then has no role. Relative paths start at `folder`. `configured` has the SSH options from Ansible's
-    configuration and command line, which apply where no variable sets them.
+    `settings` is the value of `mesosctl_cluster`. `groups` and `variables` are Ansible's `groups` and `hostvars`. If
+    `host` is in none of the groups, it is added to the cluster without a role. Relative paths start at `folder`.
+    `configured` has the SSH options from Ansible's configuration and command line, which apply unless a variable
+    overrides them.
 
-    Raises InventoryError with all problems.
+    Raises an InventoryError that lists all problems.
     """
     document = build_document(settings, groups, variables, configured)
     members = {name for component in _COMPONENTS_WITH_GROUP for name in groups.get(component.group, ())}
@@ -138,10 +144,11 @@ def as_inventory(
 ) -> Exported:
     """Return the text of a mesosctl inventory for the cluster, to be saved in the folder `target`.
 
-    The other arguments are those of `read_declaration`. Each secret becomes a reference to an environment variable,
-    whose name is `MESOSCTL_` and the path of the key.
+    The other arguments are the same as for `read_declaration`. Each secret becomes a reference to an environment
+    variable. For example, `proxy.password` refers to `MESOSCTL_PROXY_PASSWORD`.
 
-    Raises InventoryError if the settings are invalid, because their secrets could then not be told from other values.
+    Raises InventoryError if the settings are invalid, because the loader cannot identify the secrets in invalid
+    settings.
     """
     document = build_document(settings, groups, variables, configured)
     loaded, positions = _load_document(document, folder, {}, require_secrets=False)
@@ -162,7 +169,10 @@ def as_inventory(
 
 
 def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
-    """Return a warning for each reason why mesosctl could not log in with this document, with the hosts concerned."""
+    """Return a warning for each reason why mesosctl could not log in with the document's SSH settings.
+
+    Each warning lists the affected hosts.
+    """
     hosts_by_obstacle: dict[str, list[str]] = {}
     for name, login in logins.items():
         if obstacle := login.find_obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
@@ -223,9 +233,10 @@ def _dump_yaml(document: dict[str, Any]) -> str:
 def _load_document(
     document: dict[str, Any], folder: Path, without_role: Mapping[str, str], *, require_secrets: bool = True
 ) -> tuple[Loaded, KeyPositions]:
-    """Load a document as if it were an inventory file. Return the result, and the position of each key in its text.
+    """Load a document as if it were an inventory file.
 
-    `without_role` has the address, by name, of each host that is to be added without a role.
+    Return the loader's result, and the position of each key in the YAML text. `without_role` lists extra hosts to add
+    without a role, and maps each name to an address.
     """
     text = _dump_yaml(document)
     loaded = read_bytes(text.encode(), folder / SETTINGS, alone=without_role, require_secrets=require_secrets)
@@ -296,7 +307,10 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
 
 
 def _find_problem_path(problem: InventoryProblem, positions: KeyPositions) -> KeyPath:
-    """Return the path of the key or value at a problem's position, which is the last that begins there or before."""
+    """Return the path of the key or value that a problem refers to.
+
+    That is the last key or value that begins at or before the problem's position.
+    """
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for position, path in reversed(positions) if position <= mark), ())
 
@@ -304,8 +318,8 @@ def _find_problem_path(problem: InventoryProblem, positions: KeyPositions) -> Ke
 def _describe_problem(problem: InventoryProblem, positions: KeyPositions) -> str:
     """Return the message for a problem of the document, in terms of the Ansible variable that has to be corrected."""
     path = _find_problem_path(problem, positions)
-    # A problem points at a host as a whole in two cases. Either the host's name is wrong, or its ZooKeeper id is
-    # missing, and a missing key has no position of its own.
+    # The loader points at a whole host, and not at one of its keys, in two cases. Either the host's name is wrong, or
+    # its ZooKeeper id is missing. A missing key has no position of its own.
     is_about_host = path[:1] == ("hosts",) and len(path) == 2
     lacks_id = is_about_host and "zookeeper_id, " in problem.message
     if lacks_id:
@@ -325,7 +339,7 @@ def _describe_problem(problem: InventoryProblem, positions: KeyPositions) -> str
 
 
 def _describe_variable(path: KeyPath) -> str:
-    """Return the name, for messages, of the Ansible variable that a path of the document comes from."""
+    """Return the name of the Ansible variable that supplied the value at `path`, worded for an error message."""
     if path[:1] != ("hosts",):
         return ".".join((SETTINGS, *path))
     # From here on, the path is `("hosts", HOST NAME, KEY, …)`, or the beginning of that.
