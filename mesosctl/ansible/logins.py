@@ -69,7 +69,7 @@ class Login:
     def is_over_ssh(self) -> bool:
         return (self.option("connection") or "ssh").rpartition(".")[2] in SSH_CONNECTION_PLUGINS
 
-    def get_route_settings(self, address: str, shared: Mapping[str, Any]) -> dict[str, Any]:
+    def get_route_settings(self, address: str, cluster_ssh: Mapping[str, Any]) -> dict[str, Any]:
         """Return the host's `ssh` settings that are the same for every operator.
 
         These are `user` and `port`, and if needed also `address` and `jump` (the bastions).
@@ -78,15 +78,17 @@ class Login:
         `mesosctl_cluster.ssh`, which has the settings for all hosts.
         """
         if not self.is_over_ssh:
-            user = self._variables.get("ansible_user") or shared.get("user", "root")
-            return {"user": user, "port": self._variables.get("ansible_port") or shared.get("port", 22)}
+            user = self._variables.get("ansible_user") or cluster_ssh.get("user", "root")
+            return {"user": user, "port": self._variables.get("ansible_port") or cluster_ssh.get("port", 22)}
 
-        port = self.option("port") or self._arguments.get("port") or str(shared.get("port", 22))
-        user = self.option("remote_user") or self._arguments.get("user") or shared.get("user") or self._default_user()
+        port = self.option("port") or self._arguments.get("port") or str(cluster_ssh.get("port", 22))
+        user = (
+            self.option("remote_user") or self._arguments.get("user") or cluster_ssh.get("user") or self._default_user()
+        )
         route = {"user": user, "port": int(port) if port.isdecimal() else port}
         if self.destination != address:
             route["address"] = self.destination
-        if self.jump and "jump" not in shared:
+        if self.jump and "jump" not in cluster_ssh:
             route["jump"] = self.jump
         return route
 
@@ -142,7 +144,7 @@ class Login:
         return (configuration and configuration.find_settings(self.destination).user) or getpass.getuser()
 
 
-@functools.cache  # most hosts have the same
+@functools.cache  # most hosts have the same arguments
 def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
     """Parse arguments of ssh into a mapping from option to value. As in ssh, an option's first value counts.
 
@@ -155,7 +157,7 @@ def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
     try:
         flags, operands = getopt.gnu_getopt(shlex.split(arguments), SSH_FLAGS)
     except (ValueError, getopt.GetoptError):
-        return {}  # ssh reports it
+        return {}  # ssh itself will report the error
 
     parsed = {"": " ".join(operands)}
     for flag, value in flags:
@@ -175,8 +177,8 @@ def _extract_bastion(proxy_command: str) -> str:
     parsed = _parse_ssh_arguments(arguments)
     is_forwarding = Path(program).name == "ssh" and parsed.get("-W") in ("%h:%p", "[%h]:%p")
     # The result can only express a user, a host and a port. It would lose these options.
-    needs_more = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
-    if not is_forwarding or needs_more:
+    has_other_options = any(keyword in parsed for keyword in ("identityfile", "proxyjump", "proxycommand", "-F"))
+    if not is_forwarding or has_other_options:
         return ""
 
     user = f"{parsed['user']}@" if "user" in parsed else ""
@@ -190,7 +192,7 @@ def _load_ssh_config(path: str) -> SshConfiguration | None:
         return SshConfiguration(Path(path).expanduser())
     except MesosctlError:
         # ssh, too, works without ~/.ssh/config. Any other problem with the file is left for ssh to report.
-        return None  # ssh does without the user's file, and reports any other problem
+        return None
 
 
 def _make_absolute(path: str) -> str:

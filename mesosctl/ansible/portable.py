@@ -51,7 +51,7 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
     `logins` tells how Ansible logs in to each host, by host name. A password becomes a reference to an environment
     variable. Hosts with the same password share one variable.
     """
-    shared = document.get("ssh") or {}
+    cluster_ssh = document.get("ssh") or {}
     for name, login in logins.items():
         ssh = document["hosts"][name]["ssh"]
         for key, file in login.get_file_settings().items():
@@ -60,7 +60,7 @@ def add_logins(document: Document, logins: Mapping[str, Login]) -> None:
     for key, option in PASSWORDS.items():
         hosts_by_password: dict[str, list[str]] = {}
         for name, login in logins.items():
-            ssh = shared | document["hosts"][name]["ssh"]
+            ssh = cluster_ssh | document["hosts"][name]["ssh"]
             # A sudo password is needed only on a host that uses sudo.
             is_missing = key not in ssh and (key == "password" or ssh["sudo"])
             if is_missing and (password := login.option(option)):

@@ -62,22 +62,22 @@ class ActionModule(internals.ConnectionlessAction):
         with as_task_failure():
             # If the earlier task was a handler, it ran only on the hosts that were notified. The other hosts have no
             # stored state.
-            stored_looks = (open_run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
-            looks = [look for look in stored_looks if look]
+            stored_states = (open_run_memory().take(f"look at {name}") for name in task_vars["ansible_play_batch"])
+            states = [state for state in stored_states if state]
 
             is_check_mode = internals.is_check_mode(self)
             service_hosts: Sequence[str] = ()
-            other_looks: Sequence[Look] = ()
-            if any(look["pending"] for look in looks) and not is_check_mode:
-                service_hosts, other_looks = _look_at_other_members(
-                    Playbook(self, task_vars, arguments["inventory"]), stage, looks
+            other_states: Sequence[Look] = ()
+            if any(state["pending"] for state in states) and not is_check_mode:
+                service_hosts, other_states = _look_at_other_members(
+                    Playbook(self, task_vars, arguments["inventory"]), stage, states
                 )
-            planned = plan_turns(looks, stage.name, service_hosts, other_looks, check=is_check_mode)
-        return {**result, "changed": False, "turns": planned}
+            turns = plan_turns(states, stage.name, service_hosts, other_states, check=is_check_mode)
+        return {**result, "changed": False, "turns": turns}
 
 
 def _look_at_other_members(
-    playbook: Playbook, stage: tasks.Stage, looks: Sequence[Look]
+    playbook: Playbook, stage: tasks.Stage, states: Sequence[Look]
 ) -> tuple[list[str], list[Look]]:
     """Find all hosts that run a stage's service, and query the hosts that are missing from `states`.
 
@@ -92,17 +92,17 @@ def _look_at_other_members(
     # `get_admission` returns the result of the playbook's safety checks, which includes the complete cluster.
     cluster = playbook.gate.get_admission().cluster
     members = {playbook.ansible_name(cluster, host) or host.name: host for host in cluster.with_role(role)}
-    looked_at = {look["host"] for look in looks}
+    hosts_with_state = {state["host"] for state in states}
     # For each host that has no state yet, map its name in the cluster to its name in Ansible.
-    missing_ansible_names = {host.name: name for name, host in members.items() if name not in looked_at}
-    outside: list[Look] = []
+    missing_ansible_names = {host.name: name for name, host in members.items() if name not in hosts_with_state}
+    queried_states: list[Look] = []
 
     def look_at(host: Host) -> None:
         # `run` holds the connections that are opened below.
         services = [
             item for item in tasks.resources_of(stage, cluster, host, run.facts[host.name]) if isinstance(item, Service)
         ]
-        outside.append(
+        queried_states.append(
             {
                 "host": missing_ansible_names[host.name],
                 "member": asdict(rolling.read_member_state(run.dry_run(host, services))),
@@ -112,11 +112,16 @@ def _look_at_other_members(
     with playbook.gate.make_context(cluster, [cluster.host(name) for name in missing_ansible_names]).open_run() as run:
         run.gather()
         run.on_hosts(stage.name, run.alive, look_at)
-    return list(members), outside
+    return list(members), queried_states
 
 
 def plan_turns(
-    looks: Sequence[Look], stage: str, group: Sequence[str] = (), outside: Sequence[Look] = (), *, check: bool = False
+    states: Sequence[Look],
+    stage: str,
+    service_hosts: Sequence[str] = (),
+    other_states: Sequence[Look] = (),
+    *,
+    check: bool = False,
 ) -> list[Turn]:
     """Return the turns for the hosts in `states` that have changes to apply.
 
@@ -126,7 +131,7 @@ def plan_turns(
 
     Raises RefusedError if a restart would do harm now.
     """
-    members = _parse_members([look for look in looks if look.get("pending", True)])
+    members = _parse_members([state for state in states if state.get("pending", True)])
     if not members:
         return []
     if check:
@@ -135,9 +140,9 @@ def plan_turns(
     stage_definition = tasks.get_stage(stage)
     if stage_definition.quorum_role or stage_definition.rolling_role:
         # A host whose state is unknown counts as not serving.
-        not_serving = dict.fromkeys(group, rolling.RollingMember(mode="", restarts=False))
-        everyone = not_serving | _parse_members([*outside, *looks])
-        return _plan_rolling_restart(members, everyone, quorum=stage_definition.quorum_role is not None)
+        not_serving = dict.fromkeys(service_hosts, rolling.RollingMember(mode="", restarts=False))
+        all_members = not_serving | _parse_members([*other_states, *states])
+        return _plan_rolling_restart(members, all_members, quorum=stage_definition.quorum_role is not None)
 
     # The service has no leader, so its hosts can restart in batches, unless a host has an `obstacle`. That is a reason
     # why a restart would do harm.
@@ -155,7 +160,7 @@ def plan_turns(
 
 
 def _plan_rolling_restart(
-    in_play: Mapping[str, rolling.RollingMember], everyone: dict[str, rolling.RollingMember], *, quorum: bool
+    in_play: Mapping[str, rolling.RollingMember], all_members: dict[str, rolling.RollingMember], *, quorum: bool
 ) -> list[Turn]:
     """Return the turns for a service that has a quorum or elects a leader.
 
@@ -165,34 +170,34 @@ def _plan_rolling_restart(
 
     Raises RefusedError if a restart would break the quorum.
     """
-    quorum_size = majority(len(everyone)) if quorum else 0
-    harmless, one_by_one = rolling.plan_restart_order(everyone, quorum_size)
-    together = [name for name in harmless if name in in_play]
+    quorum_size = majority(len(all_members)) if quorum else 0
+    harmless, one_by_one = rolling.plan_restart_order(all_members, quorum_size)
+    first_hosts = [name for name in harmless if name in in_play]
 
     # Plan the later turns as if the hosts of the first turn were already serving.
-    everyone = everyone | {name: rolling.RollingMember("follower", restarts=False) for name in together}
+    all_members = all_members | {name: rolling.RollingMember("follower", restarts=False) for name in first_hosts}
 
-    planned: list[Turn] = []
-    if quorum and len(together) > 1:
+    turns: list[Turn] = []
+    if quorum and len(first_hosts) > 1:
         # A member becomes ready only once other members are up. So these hosts get two turns: the first starts them all
         # without waiting, and the second waits for them.
-        planned.append({"hosts": together, "wait": False})
-    if together:
+        turns.append({"hosts": first_hosts, "wait": False})
+    if first_hosts:
         # Without enough serving members, the service cannot become ready, and waiting would be in vain.
-        serving_count = sum(bool(member.mode) for member in everyone.values())
-        planned.append({"hosts": together, "wait": serving_count >= quorum_size})
+        serving_count = sum(bool(member.mode) for member in all_members.values())
+        turns.append({"hosts": first_hosts, "wait": serving_count >= quorum_size})
 
     for name in one_by_one:
         if name not in in_play:
             continue
-        if quorum and (failure := rolling.check_quorum_for_restart(name, everyone, len(everyone))):
+        if quorum and (failure := rolling.check_quorum_for_restart(name, all_members, len(all_members))):
             raise _make_refusal(name, failure)
-        planned.append({"hosts": [name], "wait": True})
-    return planned
+        turns.append({"hosts": [name], "wait": True})
+    return turns
 
 
-def _parse_members(looks: Sequence[Look]) -> dict[str, rolling.RollingMember]:
-    return {look["host"]: rolling.RollingMember(**look["member"]) for look in looks if "member" in look}
+def _parse_members(states: Sequence[Look]) -> dict[str, rolling.RollingMember]:
+    return {state["host"]: rolling.RollingMember(**state["member"]) for state in states if "member" in state}
 
 
 def _make_refusal(host: str, failure: HostFailure) -> RefusedError:
