@@ -1,8 +1,8 @@
 """Lets several users work in one directory by means of POSIX access control lists (ACLs, see acl(5)).
 
-A directory has an access ACL, which applies to itself, and a default ACL, which new files in it inherit. Linux stores
-each as an extended attribute: a version number, followed by sorted entries that consist of a tag, permissions and a
-user or group id (linux/posix_acl_xattr.h).
+A directory has two ACLs. The access ACL applies to the directory itself, and new files inherit the default ACL. Linux
+stores each ACL in an extended attribute, as a version number followed by sorted entries. An entry consists of a tag,
+permissions, and a user or group id (linux/posix_acl_xattr.h).
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ _ACCESS, _DEFAULT = "system.posix_acl_access", "system.posix_acl_default"
 _VERSION = struct.pack("<I", 2)
 _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
-"""The tags, which say whom an entry is about. `_USER` is a user with a given id, and `_GROUP` the directory's group.
-`_MASK` is the upper limit for the permissions of those two.
+"""The tags, which say to whom an entry applies.
+
+`_USER` is the user with the entry's id, and `_GROUP` is the directory's group. The `_MASK` entry limits the permissions
+of all `_USER` and `_GROUP` entries.
 """
 _NO_ID = 2**32 - 1
 """The id in entries that are not about a named user or group."""
@@ -36,7 +38,8 @@ def grant_full_access(directory: Path, uid: int) -> None:
     Raises OSError, for example if the file system does not support ACLs.
     """
     owner = directory.stat().st_uid
-    # The order matters: setting the access ACL changes the directory's mode, from which a new default ACL is derived.
+    # The default ACL must be set first. A new ACL starts from the directory's mode, and setting the access ACL changes
+    # that mode.
     for name in (_DEFAULT, _ACCESS):
         _update_acl(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NO_ID): _ALL})
 
@@ -53,7 +56,7 @@ def grant_read_access(directory: Path, uids: Iterable[int]) -> None:
 def _update_acl(directory: Path, name: str, new_entries: Entries) -> None:
     """Add or replace entries in the ACL that is stored in the extended attribute `name`.
 
-    If the directory has no such ACL yet, it starts from the permissions in the directory's mode.
+    If that ACL does not exist yet, its other entries are taken from the directory's mode.
     """
     mode = directory.stat().st_mode
     entries_of_mode = {

@@ -1,10 +1,12 @@
 """The HTTP routes and operator API calls that each kind of login may use on masters and agents.
 
 Every login (a user name with a password) has a kind, such as `admin`, `deploy` or `read`. An `admin` may use
-everything, and the other kinds only what `RIGHTS` lists for them. A request that only reads is written as its path, and
-any other as `METHOD path`. All calls of the operator API share the route `POST /api/v1`, so their types are listed too.
+everything. The other kinds may use only what `RIGHTS` lists for them.
 
-Two other modules restrict a login further. `authorization.Permit` limits what the permitted routes and calls show, and
+A bare path, such as `/quota`, permits only requests that read. Any other request must be listed with its method, as in
+`POST /api/v1`. All calls of Mesos' operator API share that one route, so the permitted call types are listed too.
+
+Two other modules restrict a login further. `authorization.Permit` limits what the responses show.
 `agent/authorized_view.py` limits the containers that a `deploy` login may enter.
 """
 
@@ -34,7 +36,7 @@ READ_ONLY_ROUTES = _METRICS_ROUTES | _split_names(
     "/files/browse /files/read /files/download /page/agents/unreachable /page/agents/{id}/{path} "
     "/monitor/usage /page/agents/usage"
 )
-"""Routes that only read, whatever the method."""
+"""The routes that never change anything, whatever the request's HTTP method."""
 _ROUTES_FOR_READERS = READ_ONLY_ROUTES | {
     "/quota",
     "/weights",
@@ -42,7 +44,7 @@ _ROUTES_FOR_READERS = READ_ONLY_ROUTES | {
     "POST /api/v1",
     "POST /page/agents/{id}/api/v1",
 }
-"""All routes that a login needs in order to read, including those that can also make changes."""
+"""All routes that a login needs for reading. The added routes can also make changes, with another method or call."""
 READING_CALLS = _split_names(
     "GET_HEALTH GET_VERSION GET_METRICS GET_FLAGS GET_LOGGING_LEVEL GET_STATE GET_MASTER GET_AGENT GET_AGENTS "
     "GET_FRAMEWORKS GET_EXECUTORS GET_TASKS GET_CONTAINERS GET_OPERATIONS GET_RESOURCE_PROVIDERS GET_ROLES GET_WEIGHTS "
@@ -57,13 +59,15 @@ _SESSION_CALLS = _split_names(
 SCHEDULER_ROUTE = "POST /api/v1/scheduler"
 """The route of the scheduler API.
 
-A login that may use it may also connect as a scheduler with libmesos' driver, which sends its messages to other routes.
+Schedulers that use the older libmesos driver send their messages to other routes. The right to this route covers those
+routes too.
 """
 
 RIGHTS: Mapping[LoginKind, Rights] = {
     "deploy": Rights(_ROUTES_FOR_READERS, READING_CALLS | _SESSION_CALLS),
     "read": Rights(_ROUTES_FOR_READERS, READING_CALLS),
     "metrics": Rights(_METRICS_ROUTES),
+    # These two kinds are for the load balancer and the DNS service, which may use nothing on masters and agents.
     "ingress": Rights(frozenset()),
     "names": Rights(frozenset()),
     "framework": Rights(frozenset({SCHEDULER_ROUTE})),

@@ -19,17 +19,19 @@ from pathlib import Path, PurePosixPath
 _SANDBOX = re.compile(r".*?/executors/[^/]+/runs/[^/]+")
 """Matches the path of an executor's sandbox.
 
-Only the agent can replace that directory, so the path can be trusted. The sandboxes of nested containers lie inside the
-executor's. A task can replace those, so their paths cannot be trusted.
+Only the agent can replace an executor's sandbox, so that path can be trusted. The sandbox of a nested container lies
+inside the executor's sandbox. A task can replace it, so its path cannot be trusted.
 """
 
 
 @contextmanager
 def directory_in_sandbox(sandbox: str, path: str = "", *, create: bool = False) -> Iterator[Path]:
-    """Open a directory in a sandbox, and yield a path that leads to it even if the task moves or replaces it.
+    """Open a directory in a sandbox, and yield a path to it that stays valid even if the task moves the directory.
 
-    `path` is relative to the sandbox. Use the result only with calls that do not follow a link in the last component,
-    such as `lstat`, `rename` and `symlink`. Raises OSError.
+    `path` is relative to the sandbox. With `create`, missing directories are created. Raises OSError.
+
+    The directory's entries can still be symbolic links. So access them only with calls that do not follow a link, such
+    as `lstat`, `rename` and `symlink`.
     """
     descriptor = _open_directory(sandbox, PurePosixPath(path), create=create)
     try:
@@ -39,7 +41,10 @@ def directory_in_sandbox(sandbox: str, path: str = "", *, create: bool = False) 
 
 
 def open_in_sandbox(sandbox: str, path: str, flags: int, mode: int = 0o666) -> int:
-    """Open a regular file at a relative path, and return its descriptor. Raises OSError for anything else."""
+    """Open the regular file at `path`, which is relative to the sandbox, and return its descriptor.
+
+    Raises OSError if the path leads to anything but a regular file.
+    """
     relative = PurePosixPath(path)
     directory = _open_directory(sandbox, relative.parent, create=False)
     try:
@@ -49,13 +54,14 @@ def open_in_sandbox(sandbox: str, path: str, flags: int, mode: int = 0o666) -> i
         os.close(directory)
 
     status = os.fstat(file)
-    # Refuse a hard link to a file of root in another user's directory. The task may have linked a file of the host.
+    # The task may have made a hard link to a file of the host. So refuse a file that has several links and belongs to
+    # root, unless its directory belongs to root too.
     is_foreign_link = status.st_nlink > 1 and status.st_uid == 0 and directory_owner != 0
     if not stat.S_ISREG(status.st_mode) or is_foreign_link:
         os.close(file)
         raise OSError(errno.EINVAL, "Not a regular file of the sandbox", path)
 
-    # O_NONBLOCK was only needed for opening, and a task may inherit the descriptor.
+    # O_NONBLOCK was only needed for opening. Clear it, because a task may inherit the descriptor.
     os.set_blocking(file, True)
     return file
 

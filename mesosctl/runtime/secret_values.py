@@ -1,4 +1,4 @@
-"""Reads the secrets of tasks, and removes them from the messages that masters and agents show.
+"""Reads the values of tasks' secrets, and removes secrets from the Mesos messages that masters and agents show.
 
 In this module, a "login" is the `user:password@` part of a URI.
 """
@@ -18,17 +18,17 @@ from mesosctl.runtime.protocol.wire import WireMessage, fields
 M = TypeVar("M", bound=WireMessage | None)
 
 _LOGIN = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*://)([^/]*|[^/:\[]*:(?![0-9]*/)[^@]*)@")
-"""Matches the scheme and the login of a URI.
+"""Matches the scheme (group 1) and the login (group 2) of a URI.
 
-The second alternative for the login covers a password with an unescaped slash. It applies only if the text after the
-colon is not a port number.
+The login's second alternative covers a password with an unescaped slash, as in `https://user:a/b@host`. That
+alternative does not apply if a port number follows the colon, as in `https://host:8080/a@b`.
 """
 
 
 def secret_data(secret: Secret | None, owner: str) -> bytes:
-    """Return the value of a secret. Raises ValueError if it has none, or if it refers to a secret store.
+    """Return the value of a secret. Raises ValueError if the value is missing, or is a reference to a secret store.
 
-    `owner` names the variable or volume that has the secret, for the error message.
+    `owner` describes the variable or volume that has the secret, for the error message.
     """
     if secret and secret.reference:
         raise ValueError(f"{owner} refers to the secret '{secret.reference.name}', but an agent has no secret store")
@@ -38,20 +38,20 @@ def secret_data(secret: Secret | None, owner: str) -> bytes:
 
 
 def split_login(uri: str) -> tuple[str, str | None]:
-    """Return the URI without its login, and the login as it is written there (None if there is no login)."""
+    """Return the URI without its login, and the login itself, not decoded. The login is None if the URI has none."""
     match = _LOGIN.match(uri)
     return (match[1] + uri[match.end() :], match[2]) if match else (uri, None)
 
 
 def without_login(uri: str) -> str:
-    """Return a URI as it may be shown. The user is removed too, because it is often a token."""
+    """Return a URI that is safe to show. Not only the password is removed, because the user name is often a token."""
     return split_login(uri)[0]
 
 
 def redact_secrets(message: M) -> M:
-    """Return a copy of a message without the values of secrets, passwords, and the logins in URIs, at any depth.
+    """Return a copy of a message without secret values, passwords, and the logins in URIs, at any depth.
 
-    A message that has nothing to remove may be returned as it is.
+    If there is nothing to remove, the result may be the message itself.
     """
     redacted: Any = message
     match redacted:

@@ -28,8 +28,8 @@ def resolve_server_address(
 ) -> ServerAddress:
     """Return a server's addresses. The arguments are the flags of the same names, and `lookup` is `hostname_lookup`.
 
-    Without `ip`, the server listens on all addresses. Unless `advertise_ip` is given, it then advertises the address of
-    the host's own name. Raises OSError if that name has no address.
+    Without `ip`, the server listens on all addresses. If `advertise_ip` is missing too, the server advertises the
+    address that its host name resolves to. Raises OSError if the host name does not resolve.
     """
     advertised_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
     return ServerAddress(
@@ -47,5 +47,5 @@ def choose_wildcard_address(advertised: str) -> str:
 
 
 def _look_up_hostname(ip: str) -> str:
-    """Return the name of an address, or the address if it has none."""
+    """Return the host name of an IP address by reverse lookup, or the address itself if it has no name."""
     return socket.getnameinfo((ip, 0), 0)[0]

@@ -1,8 +1,9 @@
-"""Recognizes data that a later release has stored in a newer format, so that a server stops instead of misreading it.
+"""Makes a server stop, instead of misreading data that a newer release of mesosctl has stored in a new format.
 
-So far there is only format 1, whose data has no marker. Data in format 2 must begin with the marker `{"format": 2,
-"release": "…"}`, which this release already looks for. A later release may write format 2 only after an operator has
-confirmed that no earlier release will be needed again. Until then, both releases can read everything.
+This protects a cluster that is downgraded. So far there is only format 1, whose data has no marker. A future format 2
+must begin with the marker `{"format": 2, "release": "…"}`, which this release already looks for.
+
+A newer release must keep writing format 1 until the operator confirms that the cluster will not be downgraded.
 """
 
 from __future__ import annotations
@@ -20,9 +21,9 @@ class Marker(msgspec.Struct, frozen=True):
 
 
 class UnknownFormatError(Exception):
-    """The data in `place`, a file or a ZooKeeper node, has the format of a later release.
+    """Raised when the data in `place`, a file or a ZooKeeper node, has the format of a newer release.
 
-    This is raised before anything is changed.
+    The error is raised before anything is changed.
     """
 
     def __init__(self, place: str, marker: bytes) -> None:
@@ -42,8 +43,8 @@ class UnknownFormatError(Exception):
 def read_counter(content: bytes, place: str) -> int:
     """Return the counter that is stored in a file or a ZooKeeper node, or 0 if `content` is empty.
 
-    A later release that uses a new format appends its marker to the number. Old releases that know no markers then fail
-    to parse the number, and so they too stop before they change anything.
+    A release with a new format must append its marker to the number, after a space. This also stops releases that are
+    too old to know about markers, because they fail to parse the number.
 
     Raises UnknownFormatError if there is a marker, and ValueError if the content is not a number. `place` is the path
     of the file or node, for the error message.

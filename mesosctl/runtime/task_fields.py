@@ -1,10 +1,11 @@
-"""Records which fields of a Mesos task this runtime supports, and finds the unsupported ones in a given task.
+"""Records which fields of a Mesos task this runtime supports, and finds the unsupported fields in a given task.
 
 `FIELDS` has a rule for every field of TaskInfo, ExecutorInfo, ContainerInfo and the messages inside them. A field is
-implemented, harmless to ignore, or refused with an error that names it. Some are refused only for certain values, or
-depending on where the task runs. If a field is always refused or ignored, the fields nested in it are not listed.
+implemented, or is harmless to ignore, or makes the task fail with an error ("refused"). Some fields are refused only
+for certain values, or depending on where the task runs. If a field is always refused or ignored, its nested fields are
+not listed.
 
-A test checks that `FIELDS` covers the whole protocol, and generates docs/reference/mesos-fields.md from it.
+A test checks that `FIELDS` covers the whole protocol, and generates the reference page docs/reference/mesos-fields.md.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class Place(Enum):
     HOST = auto()
     """As a plain process on the host."""
     POD = auto()
-    """On the host, in a nested container."""
+    """As part of a pod: on the host, in a nested container."""
     DOCKER = auto()
     """In the Docker engine: type DOCKER, or type MESOS with a Docker image."""
 
@@ -45,8 +46,9 @@ class Support(StrEnum):
 
 
 Refuses = Callable[[Any, Place], object]
-"""A predicate that gets the message which contains a field, and the place where the task runs. It returns a true value
-if the field cannot be supported there.
+"""A function that returns a true value if a field must be refused.
+
+Its arguments are the message that contains the field, and the place where the task runs.
 """
 
 
@@ -60,7 +62,7 @@ class FieldRule(msgspec.Struct, frozen=True):
 
 
 def _mark_implemented(*names: str, **notes: str) -> dict[str, FieldRule]:
-    """Return the rules for implemented fields. A field that is given as a keyword gets its value as a note."""
+    """Return the rules for implemented fields. Pass a field as `name="note"` to give it a note."""
     return {name: FieldRule(Support.IMPLEMENTED, note) for name, note in (dict.fromkeys(names, "") | notes).items()}
 
 
@@ -87,7 +89,8 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
         return False
 
     published = {(mapping.host_port, mapping.container_port) for mapping in docker.port_mappings}
-    # A DockerInfo with the network mode USER takes any network name. Other modes allow only their own name, or none.
+    # The network mode USER allows any network name. BRIDGE allows only the bridge's name, and the other modes allow no
+    # name.
     implied_names = (None, "", BRIDGE_NETWORK) if docker.network is _Network.BRIDGE else (None, "")
     for network in container.network_infos:
         if docker.network is not _Network.USER and network.name not in implied_names:
@@ -115,7 +118,7 @@ _Network = ContainerInfo.DockerInfo.Network
 _Source = Volume.Source
 _Disk = Resource.DiskInfo
 
-# The notes and rules that several fields share. "The state" is what the endpoint `/state` returns.
+# The notes and rules that several fields share. In these texts, "the state" is the response of the endpoint `/state`.
 _SHOWN_IN_STATE_NOTE = "shown in the state, for service discovery and other clients"
 _MATCHES_OFFER_NOTE = "must match the offer"
 _CHECK_COMMAND_NOTE = "runs as the task does; as in Apache Mesos, its own `user` and `uris` are not needed"
@@ -338,9 +341,9 @@ def place_of(container: ContainerInfo | None) -> Place:
 
 
 def describe_unsupported_field(message: WireMessage | None, place: Place, path: str) -> str | None:
-    """Return an error message about the first unsupported field of a message, or None if all are supported.
+    """Return an error text about the first unsupported field of a message, or None if all fields are supported.
 
-    `path` is the name by which the error refers to the message itself.
+    `path` names the message in that text. The path of the field is appended to it.
     """
     unsupported = _find_unsupported_field(message, place) if message else None
     if unsupported is None:
@@ -351,10 +354,10 @@ def describe_unsupported_field(message: WireMessage | None, place: Place, path: 
 
 
 def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, str] | None:
-    """Search a message and those nested in it for an unsupported field.
+    """Search a message and its nested messages for an unsupported field.
 
-    Returns the path of the first such field, for example `.volumes[/data].image`, and the reason. Returns None if there
-    is none.
+    Returns the path of the first such field, for example `.volumes[/data].image`, and the reason. Returns None if all
+    fields are supported.
     """
     for name, rule, descends in _list_fields_to_check(type(message)):
         value = getattr(message, name)
@@ -378,7 +381,7 @@ def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, st
 
 @cache
 def _list_fields_to_check(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
-    """Return the fields of a message type that can be refused, or that contain fields which can.
+    """Return the fields of a message type that might be refused, or that contain such a field.
 
     Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
     out. Callers check the executor separately, because it may run in another place than the task.

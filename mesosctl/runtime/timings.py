@@ -14,8 +14,7 @@ class Timings:
 
     def __init__(self) -> None:
         self.count = 0
-        """The number of durations that were added since the program started, including those that are no longer kept.
-        """
+        """How many durations were added since the program started. Only the last `MAX_SAMPLES` of them are kept."""
         self._recent_milliseconds: deque[float] = deque(maxlen=MAX_SAMPLES)
 
     def add(self, seconds: float) -> None:
@@ -25,8 +24,8 @@ class Timings:
     def metrics(self, name: str) -> Iterator[tuple[str, float]]:
         """Yield the name and value of each metric, or nothing if no duration has been added.
 
-        `name` itself is the latest duration. `name/count`, `name/min`, `name/max` and percentiles such as `name/p99`
-        describe all that are kept. Durations are in milliseconds.
+        The metric `name` is the latest duration. `name/count`, `name/min`, `name/max` and percentiles such as
+        `name/p99` summarize the kept durations. All durations are in milliseconds.
         """
         if not self._recent_milliseconds:
             return

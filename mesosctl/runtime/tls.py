@@ -1,13 +1,14 @@
 """Builds the TLS contexts of servers and clients from the environment variables `LIBPROCESS_SSL_*`.
 
-The variables are those of Apache Mesos (its docs/ssl.md), and are written here without the prefix. As in Mesos, clients
-need a certificate only with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`), and a server's certificate is verified only with
-`VERIFY_SERVER_CERT` (or `VERIFY_CERT`, or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless `CIPHERS` is set. Only
-TLS 1.2 and 1.3 are supported. With `SUPPORT_DOWNGRADE`, servers also accept plain HTTP, and clients fall back to it if
-a server does not offer TLS.
+The variables are the same as in Apache Mesos (see its docs/ssl.md). This file writes their names without the prefix. As
+in Mesos, clients need a certificate only with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`). A server's certificate is
+verified only with `VERIFY_SERVER_CERT` (or `VERIFY_CERT`, or `REQUIRE_CERT`).
 
-Two variables do not exist in Mesos. `ZOOKEEPER` applies the client settings to connections to ZooKeeper too.
-`REVOKED_FILE` names a list of revoked certificates (see `tls_revocation.py`).
+Only TLS 1.2 and 1.3 are supported. Ciphers are OpenSSL's defaults unless `CIPHERS` is set. With `SUPPORT_DOWNGRADE`,
+servers also accept plain HTTP, and clients fall back to plain HTTP if a server does not offer TLS.
+
+Two variables do not exist in Mesos. With `ZOOKEEPER`, connections to ZooKeeper use TLS too. `REVOKED_FILE` is the path
+of a list of revoked certificates (see `tls_revocation.py`).
 """
 
 from __future__ import annotations
@@ -39,12 +40,14 @@ class Client(msgspec.Struct, frozen=True):
 
     context: ssl.SSLContext
     by_address: bool
-    """Certificates must contain the address that the client connects to, not the host's name."""
+    """Whether a server's certificate must contain the server's IP address, rather than its host name."""
     downgrades: bool = False
-    """Servers that do not offer TLS are contacted without it."""
+    """Whether the client falls back to plain HTTP if a server does not offer TLS."""
 
     def name(self, hostname: str | None) -> str | None:
-        """Return the name to expect in the certificate of the server `hostname`, or None if its address is expected."""
+        """Return the name that the certificate of the server `hostname` must contain, or None if it must contain the
+        IP.
+        """
         return None if self.by_address else hostname
 
 
@@ -54,7 +57,7 @@ class Tls(msgspec.Struct, frozen=True):
     server: ssl.SSLContext
     client: Client
     plain_too: bool = False
-    """The port accepts plain HTTP as well."""
+    """Whether the server's port accepts plain HTTP as well as TLS."""
     warnings: tuple[str, ...] = ()
 
 
@@ -100,8 +103,8 @@ def load_client_tls(environment: Mapping[str, str]) -> Client | None:
 def load_zookeeper_tls(environment: Mapping[str, str]) -> ssl.SSLContext | None:
     """Return the TLS context for connections to ZooKeeper, or None if they do not use TLS. Raises ValueError.
 
-    `SUPPORT_DOWNGRADE` does not apply. Every connection begins by sending ZooKeeper's password, which a downgrade would
-    expose.
+    `SUPPORT_DOWNGRADE` is ignored here. Every connection begins by sending ZooKeeper's password, which must not travel
+    unencrypted.
     """
     settings = _Settings(environment)
     return _make_client_with_optional_certificate(settings).context if settings.zookeeper else None
@@ -117,7 +120,7 @@ def _make_client_with_optional_certificate(settings: _Settings) -> Client:
 
 @cache
 def get_unverified_client() -> Client:
-    """Return client settings that verify nothing, for a client without TLS settings whose server insists on TLS."""
+    """Return client settings that verify nothing. A client with TLS disabled uses them if a server accepts only TLS."""
     return Client(client_tls.create_unverified_context(), by_address=True)
 
 
@@ -150,9 +153,9 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
 
 
 class _Settings:
-    """Reads the variables, by their names without the prefix, and applies them to TLS contexts.
+    """Reads the `LIBPROCESS_SSL_*` variables, and applies them to TLS contexts.
 
-    The methods raise ValueError for an invalid setting.
+    The methods take the names of variables without the prefix, and raise ValueError for an invalid setting.
     """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
@@ -164,7 +167,6 @@ class _Settings:
         if self.zookeeper and not self.enabled:
             raise ValueError(f"{PREFIX}ZOOKEEPER needs {PREFIX}ENABLED")
         self.requires_clients = any(self.get_bool(name) for name in _REQUIRE_CLIENT_VARIABLES)
-        """Whether clients must present a certificate."""
 
     def get_text(self, name: str) -> str:
         return self._variables.get(name, "")

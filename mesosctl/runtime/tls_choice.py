@@ -1,7 +1,9 @@
 """Decides whether a connection uses TLS or plain HTTP, in a cluster where only some servers use TLS.
 
-To find out what a server accepts, a probe sends it a TLS ClientHello or a plain HTTP request. The first byte of the
-answer shows whether the server understood it. Executors import this module, so it is kept small.
+To find out what a server accepts, a "probe" sends it a TLS ClientHello or a plain HTTP request. The first byte of the
+answer shows whether the server understood.
+
+Keep this module and its imports small, because the executor of every task loads it.
 """
 
 from __future__ import annotations
@@ -24,8 +26,9 @@ _PLAIN_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
 class TlsChoice:
     """Chooses between TLS and plain HTTP for each connection of a client.
 
-    A client that has TLS enabled uses it. With `LIBPROCESS_SSL_SUPPORT_DOWNGRADE`, it falls back to plain HTTP for
-    servers that do not offer TLS. A client that has TLS disabled uses plain HTTP, unless a server accepts only TLS.
+    A client that has TLS enabled uses TLS. With `LIBPROCESS_SSL_SUPPORT_DOWNGRADE`, the client may "downgrade" to plain
+    HTTP for servers that do not offer TLS. A client that has TLS disabled uses plain HTTP, unless a server accepts only
+    TLS.
     """
 
     def __init__(
@@ -33,20 +36,22 @@ class TlsChoice:
     ) -> None:
         """Start with the client's configured settings.
 
-        `own`: the client's TLS settings, or None if it has TLS disabled.
-        `asks_first`: if the client may downgrade, probe a server before the first connection, not only after a failure.
-        `read_again`: reloads the settings after a failure, because the CAs may have been replaced. If it raises
-        ValueError, the old settings are kept.
+        `own`: the client's own TLS settings, or None if it has TLS disabled.
+        `probes_first`: whether a client that may downgrade probes the server from the start. Otherwise it probes only
+        after a connection has failed.
+        `read_again`: a function that reloads the settings. It is called after a failure, because the CAs may have been
+        replaced. If it raises ValueError, the old settings are kept.
         """
         self._read_again = read_again
         self._own_settings = own
         self._should_probe = asks_first and own is not None and own.downgrades
 
     def record_failure(self) -> bool:
-        """Record that a connection has failed, perhaps because the server expects the other protocol.
+        """Record that a connection has failed, and return whether it is worth trying again at once.
 
-        From now on, the server is probed before each connection, unless the client insists on TLS. Returns True if this
-        is the first time that probing is switched on and it may change the protocol, so that a retry is worthwhile.
+        The server may expect the other protocol. So from now on it is probed before each connection, unless the client
+        insists on TLS. A retry is worthwhile if the failed connection was made without a probe, and the client may use
+        either protocol.
         """
         if self._read_again:
             with suppress(ValueError):
@@ -74,7 +79,7 @@ class TlsChoice:
 
 
 async def choose_scheme(host: str, port: int, *, secure: bool) -> str:
-    """Return "https" or "http", the scheme with which to forward a request to a server.
+    """Return "https" or "http" as the scheme for forwarding a request to a server.
 
     `secure` says whether the request arrived by HTTPS. The request keeps its scheme if the server accepts that scheme.
     Raises OSError if the server cannot be reached.
@@ -112,7 +117,7 @@ async def _fetch_first_byte(host: str, port: int, request: bytes) -> bytes:
 
 @cache
 def _make_client_hello() -> bytes:
-    """Return the bytes with which a TLS client begins its handshake."""
+    """Return a TLS ClientHello, the first message of a handshake."""
     written = ssl.MemoryBIO()
     with suppress(ssl.SSLWantReadError):
         get_unverified_client().context.wrap_bio(ssl.MemoryBIO(), written).do_handshake()

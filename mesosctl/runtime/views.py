@@ -1,6 +1,7 @@
-"""Formats attributes, reservations and tasks for the HTTP APIs that masters and agents both have.
+"""Formats attributes, reservations and tasks for HTTP responses. The master and the agent share this code.
 
-A "view" is the JSON that endpoints such as `/state` return. The operator API returns protocol messages instead.
+A "view" is the JSON that endpoints such as `/state` return. Mesos' operator API returns protocol messages instead, such
+as the result of `make_task_message`.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ Json = dict[str, Any]
 
 
 def attributes_view(attributes: Iterable[Attribute]) -> dict[str, float | str]:
-    """Return the attributes by name: a number, or the value as written in the flag `attributes`."""
+    """Return an agent's attributes by name. Each value is a number, or a text in the syntax of the flag
+    `attributes`.
+    """
     return {attribute.name: _attribute_view(attribute) for attribute in attributes}
 
 
@@ -41,7 +44,7 @@ def reservations_view(resources: Resources) -> dict[str, Json]:
 
 
 def role_of(resources: Iterable[Resource]) -> str:
-    """Return the role that resources are allocated to."""
+    """Return the role that these resources are allocated to, or the default role `*` if they name none."""
     for resource in resources:
         if resource.allocation_info and resource.allocation_info.role:
             return resource.allocation_info.role
