@@ -82,12 +82,12 @@ def _redact_field(value: Any) -> Any:
 
 
 @cache
-def _find_confidential_fields(message: type[WireMessage]) -> tuple[str, ...]:
+def _find_confidential_fields(message_type: type[WireMessage]) -> tuple[str, ...]:
     """Return the names of a message type's fields that can contain a secret, a credential or a URI, at any depth."""
     names: list[str] = []
-    for field in fields(message):
+    for field in fields(message_type):
         # A field of the message's own type is skipped, because the recursion would never end.
-        if field.kind != "message" or field.type is message:
+        if field.kind != "message" or field.type is message_type:
             continue
         if field.type in (Secret, Credential, CommandInfo.URI) or _find_confidential_fields(field.type):
             names.append(field.name)

@@ -359,40 +359,40 @@ def _find_unsupported_field(message: WireMessage, place: Place) -> tuple[str, st
     Returns the path of the first such field, for example `.volumes[/data].image`, and the reason. Returns None if all
     fields are supported.
     """
-    for name, rule, descends in _list_fields_to_check(type(message)):
+    for name, rule, checks_nested in _list_fields_to_check(type(message)):
         value = getattr(message, name)
         if value is None or value == ():
             continue
         if rule.refuses and rule.refuses(message, place):
             return f".{name}", rule.note
 
-        if descends and isinstance(value, tuple):
+        if checks_nested and isinstance(value, tuple):
             for index, item in enumerate(value):
                 if inner := _find_unsupported_field(item, place):
                     inner_path, reason = inner
                     # An element of a list is identified by its name or its path, or else by its index.
                     key = getattr(item, "name", None) or getattr(item, "container_path", index)
                     return f".{name}[{key}]{inner_path}", reason
-        elif descends and (inner := _find_unsupported_field(value, place)):
+        elif checks_nested and (inner := _find_unsupported_field(value, place)):
             inner_path, reason = inner
             return f".{name}{inner_path}", reason
     return None
 
 
 @cache
-def _list_fields_to_check(message: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
+def _list_fields_to_check(message_type: type[WireMessage]) -> tuple[tuple[str, FieldRule, bool], ...]:
     """Return the fields of a message type that might be refused, or that contain such a field.
 
     Each entry has the field's name, its rule, and whether its nested fields must be checked. A task's executor is left
     out. Callers check the executor separately, because it may run in another place than the task.
     """
-    rules = FIELDS[message]
+    rules = FIELDS[message_type]
     entries: list[tuple[str, FieldRule, bool]] = []
-    for field in fields(message):
+    for field in fields(message_type):
         if field.type is ExecutorInfo:
             continue
         rule = rules[field.name]
-        descends = field.type in FIELDS and bool(_list_fields_to_check(field.type))
-        if rule.refuses or descends:
-            entries.append((field.name, rule, descends))
+        checks_nested = field.type in FIELDS and bool(_list_fields_to_check(field.type))
+        if rule.refuses or checks_nested:
+            entries.append((field.name, rule, checks_nested))
     return tuple(entries)

@@ -67,13 +67,13 @@ class TlsChoice:
 
         Raises OSError if the server is probed and cannot be reached.
         """
-        own = self._own_settings
-        if not self._should_probe or (own and not own.downgrades):
-            return own
+        own_settings = self._own_settings
+        if not self._should_probe or (own_settings and not own_settings.downgrades):
+            return own_settings
 
         # A client with TLS enabled prefers TLS, and a client without it prefers plain HTTP.
-        if own:
-            return own if await offers_tls(host, port) else None
+        if own_settings:
+            return own_settings if await offers_tls(host, port) else None
         only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
         return get_unverified_client() if only_tls else None
 
