@@ -32,9 +32,11 @@ _ADDED_VOLUME_NAMESPACE = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
 class ReservationFit:
     """How an instance's reservation must change to fit the definition `spec`.
 
-    The constructor computes everything. `idle` is the idle part of the reservation, and `free` has the agent's
-    unreserved resources. Each need is met from `idle` first and then from `free`. What is taken from `free` is listed
-    in `to_reserve`, and what neither can supply in `shortages` and `missing_ports`.
+    The constructor computes everything. `idle` is the part of the reservation that no task uses. `free` has the agent's
+    unreserved resources, and `role` is the role that Marathon reserves for.
+
+    Each need is met from `idle` first and then from `free`. The resources taken from `free` are listed in `to_reserve`.
+    Needs that cannot be met are listed in `shortages` and `missing_ports`.
     """
 
     def __init__(
@@ -54,7 +56,7 @@ class ReservationFit:
         """The unreserved resources that remain once `to_reserve` is reserved."""
         self.to_reserve: list[Resource] = []
         self.disks: dict[str, Resource] = {}
-        """For each volume that must be enlarged or created, by its name: the already reserved disk space to use."""
+        """Reserved, idle disk space with which a volume can be enlarged or created, by the volume's name."""
         self.shortages: list[Shortage] = []
         self.missing_ports: list[int] = []
         """The ports that are not available. 0 stands for any port."""
@@ -72,11 +74,11 @@ class ReservationFit:
 
     @property
     def is_short(self) -> bool:
-        """Whether the agent has no room for the definition."""
+        """Whether the agent has too few resources or ports for the definition."""
         return bool(self.shortages or self.missing_ports)
 
     def _find_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
-        """Find the disk space that a volume needs beyond its existing size, or record a shortage."""
+        """Set aside the disk space that a volume needs beyond its existing size, or record a shortage."""
         if existing:
             missing_size, disk_directory = volume.size - existing.size, existing.root
         else:
@@ -84,8 +86,8 @@ class ReservationFit:
         if missing_size <= 0:
             return
 
-        # A volume of the type "root" is on the agent's default disk. The other types need space on one separate disk,
-        # and an existing volume can only grow on the disk that it is on.
+        # A volume of the type "root" is on the agent's default disk. A volume of another type needs all its space on a
+        # single additional disk. An existing volume can only grow on the disk that it is on.
         if volume.type == "root":
             if idle := self._find_scalar("disk", missing_size):
                 self.disks[name] = idle[0]
@@ -99,7 +101,7 @@ class ReservationFit:
             )
 
     def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
-        """Find an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
+        """Set aside an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
         if amount <= 0:
             return ()
         reserved = min(amount, self.surplus.total(name, self._own_roles))
@@ -110,12 +112,13 @@ class ReservationFit:
         return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
     def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
-        """Find the needed ports beyond those that the instance's tasks hold, or record them as missing.
+        """Set aside the `needed` ports, except for the ports `held` by the instance's tasks. Record any that are
+        missing.
 
         In `needed`, 0 stands for any port.
         """
         fixed = set(needed) - {0}
-        # Each held port that is not needed under its number satisfies one request for any port.
+        # A held port that is not one of the fixed ports can be reused for a request for any port.
         any_port_count = needed.count(0) - len(held - fixed)
         ports_to_find = sorted(fixed - held) + [0] * any_port_count
 
@@ -150,7 +153,7 @@ def _sum_demands(demands: Iterable[Demand], name: str) -> float:
 def recorded_volumes(instance: Instance) -> tuple[VolumeRecord, ...]:
     """Return the records of the instance's volumes. A record's `path` is the name of its volume.
 
-    If a record lacks a size, the size is taken from the definition that the instance last ran.
+    Records from before mesosctl 0.5 have no size. They get the size from the definition that the instance last ran.
     """
     sizes = defined_sizes(instance.app)
     volumes = instance.reservation.volumes if instance.reservation else ()
@@ -173,7 +176,7 @@ def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
 def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
     """Return the record of a volume that is added to the instance's existing reservation.
 
-    Its id is deterministic, so every leader computes the same one and the volume is not created twice.
+    The volume's id is deterministic. A new leader therefore computes the same id, and does not create the volume twice.
     """
     assert instance.reservation
     unique = uuid.uuid5(_ADDED_VOLUME_NAMESPACE, f"{instance.reservation.id}#{name}")
@@ -183,10 +186,10 @@ def make_added_volume(instance: Instance, name: str) -> VolumeRecord:
 def find_offered_volumes(
     instance: Instance, spec: RunSpec, idle: Iterable[Resource]
 ) -> tuple[VolumeRecord, ...] | None:
-    """Return the records of a stopped instance's volumes, updated from the `idle` resources of an offer.
+    """Return the records of a stopped instance's volumes, with the sizes and disks that an offer shows.
 
-    Return None if the offer lacks a volume that may hold data. A volume that was never used is included only if it is
-    offered and `spec` still defines it.
+    `idle` is the part of the instance's reservation that is in the offer. Return None if the offer lacks a volume that
+    may hold data. A volume that was never used is included only if it is offered and `spec` still defines it.
     """
     offered, defined = volumes_by_id(idle), defined_sizes(spec)
     records = {volume.path: volume for volume in recorded_volumes(instance)}

@@ -1,14 +1,16 @@
 """Protects the data of Docker containers with persistent volumes from two ways of losing it.
 
-First, programs such as RabbitMQ file their data under the host name, which Docker chooses at random for each container.
-So an instance gets a *lasting* host name at its first launch, made of its app's id and the lowest free number. An
-instance that is already running keeps the name that it has.
+First, programs such as RabbitMQ store their data under the host name, and Docker chooses a random host name for each
+container. After a restart, the program would not find its data. So an instance gets a *lasting* host name at its first
+launch, and keeps it for all later containers. The name is made of the app's id and the lowest free number. An instance
+that is already running keeps the name that Docker gave it.
 
-Second, an image may declare a `VOLUME` at which the app mounts nothing, so that the data go to an anonymous volume.
-`find_uncovered_volumes` reports such paths.
+Second, an image may declare a `VOLUME` at a path where the app mounts nothing. Docker then stores that path's data in
+an anonymous volume, which the next container does not get. `find_uncovered_volumes` reports such paths.
 
-The name and the `VOLUME`s of a running container come from the output of `docker inspect`, which the Docker executors
-of both mesosctl and Apache Mesos attach to the task's status. An app with persistent volumes is called *resident*.
+The host name and the `VOLUME`s of a running container come from the output of `docker inspect`. The Docker executor
+attaches that output to the task's status, both in mesosctl and in Apache Mesos. An app with persistent volumes is
+called *resident*.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, RunSpec
 
 _LONGEST_STEM = 55
-"""The longest name before the number. A host name has at most 63 characters in all."""
+"""The greatest length of a host name's part before the number. A whole host name has at most 63 characters."""
 _HOSTNAME = re.compile(r"[A-Za-z0-9_.-]{1,64}")
 _MAX_REPORTED_VOLUMES = 10
 _MAX_REPORTED_PATH_LENGTH = 255
@@ -43,7 +45,10 @@ class _Inspection(msgspec.Struct, frozen=True, rename="pascal"):
 
 
 def has_lasting_hostname(app: RunSpec) -> bool:
-    """Return whether the app has volumes, and runs in Docker containers that each have their own host name."""
+    """Return whether the app has persistent volumes, and runs in Docker containers that have their own host names.
+
+    A container has no host name of its own if it shares a network or UTS namespace with the host or another container.
+    """
     if not (app.resident and isinstance(app, App) and _get_image(app)):
         return False
     network = _get_docker_parameter(app, "net", "network") or app.network
@@ -53,8 +58,8 @@ def has_lasting_hostname(app: RunSpec) -> bool:
 def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instance]) -> Instance:
     """Return the instance with the host name for its first launch, such as `db-shop-0` for `/shop/db`.
 
-    The name differs from those of `siblings`, the app's other instances, unless the app sets a host name itself. Call
-    this only if `has_lasting_hostname(app)` is true.
+    The name is unique among `siblings`, the app's other instances. But if the app sets a host name as a Docker
+    parameter, every instance gets that name. Call this only if `has_lasting_hostname(app)` is true.
     """
     stem = "-".join(reversed(app.id.strip("/").split("/"))).replace(".", "-")[:_LONGEST_STEM]
     taken = {sibling.hostname for sibling in siblings}
@@ -63,14 +68,15 @@ def assign_hostname(instance: Instance, app: RunSpec, siblings: Iterable[Instanc
 
 
 def hostname_at_launch(instance: Instance, app: RunSpec) -> str | None:
-    """Return the host name to pass to Docker, or None if the container cannot have one or the app sets its own."""
+    """Return the host name to pass to Docker, or None if the app sets a name itself or has no lasting host names."""
     return instance.hostname if has_lasting_hostname(app) and not _get_docker_parameter(app, "h", "hostname") else None
 
 
 def with_running_hostname(instance: Instance) -> Instance:
-    """Return the instance with the name that Docker gave its container, if it needs a name and has none.
+    """Return the instance with the host name that Docker gave its container, if it should have a name and has none.
 
-    This applies to instances that an earlier release of mesosctl launched.
+    Older releases of mesosctl launched instances without a lasting host name. Such an instance keeps its random name
+    from now on, because its data may be stored under that name.
     """
     if instance.hostname or not has_lasting_hostname(instance.app):
         return instance
@@ -79,11 +85,12 @@ def with_running_hostname(instance: Instance) -> Instance:
 
 
 def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[str]:
-    """Return the `VOLUME` paths of a resident app's image at which the app mounts nothing.
+    """Return the `VOLUME` paths of a resident app's image where the app mounts nothing.
 
-    The paths are known only if one of the instances runs that image. A mount on a parent directory of such a path does
-    not cover it, because Docker puts an anonymous volume on top. A mount on a subdirectory does cover it, because the
-    app's author has then chosen which part to keep.
+    The paths are known only if one of the instances runs that image.
+
+    Take `VOLUME /var/lib/db`. A mount at `/var/lib` does not cover it, because Docker puts an anonymous volume on top.
+    A mount at `/var/lib/db/data` does cover it, because the app's author has chosen which part to keep.
     """
     if not (app.resident and isinstance(app, App) and _get_image(app)):
         return []
@@ -94,7 +101,7 @@ def find_uncovered_volumes(app: RunSpec, instances: Iterable[Instance]) -> list[
     declared = next((config.volumes for config in configs if config.volumes), {})
 
     mounted = [PurePosixPath(path) for path in _list_mount_points(app)]
-    # At exactly its path, any volume of the app counts, even a secret or a read-only one.
+    # A volume at exactly the declared path always covers that path, even if it is a secret or is read-only.
     volume_paths = {posixpath.normpath(volume.containerPath) for volume in app.volumes}
     paths = sorted({posixpath.normpath(path)[:_MAX_REPORTED_PATH_LENGTH] for path in declared} - volume_paths)
     uncovered = [path for path in paths if not any(mount.is_relative_to(path) for mount in mounted)]
@@ -130,10 +137,10 @@ def _get_docker_parameter(app: RunSpec, *keys: str) -> str | None:
 
 
 def _read_container_config(instance: Instance) -> _Config:
-    """Return the container's configuration from the task's status, or an empty one if that has none."""
+    """Return the container's configuration from the task's status, or an empty `_Config` if the status has none."""
     data = instance.task.status.data if instance.task and instance.task.status else None
     try:
         return msgspec.json.decode(data or b"", type=tuple[_Inspection])[0].config
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        # The task is not running, or has an executor of its own.
+        # The task is not running, or has a custom executor that does not attach the output of `docker inspect`.
         return _Config()

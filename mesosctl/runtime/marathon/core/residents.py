@@ -1,32 +1,28 @@
 """Stops, moves and resets instances with persistent volumes, so that a client can copy their data.
 
-Words used here:
+An instance with persistent volumes is called *resident*. Its tasks always run on its *site*: a reservation on one
+agent, including the volumes. An instance is *suspended* if its app was scaled down. It is then stopped, but keeps its
+site.
 
-    resident       an instance with persistent volumes
-    site           the reservation, with the volumes, on which an instance's tasks run
-    hold           keeps an instance stopped while a client reads or fills its volumes
-    lease          the time limit that a hold usually has: the hold ends unless the client renews it
-    suspended      stopped because the app was scaled down; the instance keeps its volumes
-    incarnation    the number of an instance's current or next task; it increases when a task ends
+Marathon never sees the data. A client of the API copies the data, and meanwhile keeps the instance stopped with a
+*hold*. A hold usually has a *lease*, a time limit that the client must keep renewing. An instance's `incarnation`
+increases whenever its task ends. So an unchanged incarnation proves that no task has run and exited during a copy.
 
-Marathon never sees the data. To move an instance, a client takes these steps, each of which changes one stored record:
+To move an instance to another agent, the client takes the first four of these steps. Each changes one stored record.
 
-    move      a second site, the *spare*, is reserved on another agent, while the task keeps running
-    hold      the task is killed and no other starts; the client now copies the data to the spare
-    switch    site and spare change places, unless a task has run since the copy began; the hold ends
-    finish    the old site is released, once the instance is healthy or suspended
-    cancel    the instance stays on the old site, or returns to it unless a process may have started on the copy
-
-`Instance.move.switched_at` is not a time. It is None before the switch, and then the first incarnation that may have
-written to the copy.
+    move      A second site, the *spare*, is reserved on another agent. The task keeps running.
+    hold      The task is killed, and no new task starts. The client now copies the data to the spare.
+    switch    Site and spare change places, and the hold ends. Refused if a task has run since the copy began.
+    finish    The old site is released. Refused until the instance is healthy or suspended.
+    cancel    The instance stays on the old site or returns to it. Refused if a process may have started on the copy.
 
 If the host of an instance's volumes is lost, there are two ways to go on:
 
-    give_up       the instance is removed, and its successor starts with empty volumes
-    start_over    the instance is held and loses its volumes, so that it gets new ones and waits for their data
+    give_up       The instance is removed, and its successor starts with empty volumes.
+    start_over    The instance is held and gets new volumes, which the client fills from a backup.
 
-An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. Repeating a
-step changes nothing.
+An instance has one site and at most one task, so it never runs on both copies of its data, even if Marathon's leader
+changes. A client may safely repeat any step.
 """
 
 from __future__ import annotations
@@ -68,8 +64,8 @@ class ResidentConflict(Refusal):
 class ResidentInstances:
     """Carries out the steps of holds and moves. A step that is not allowed raises ResidentConflict.
 
-    `is_healthy` tells whether a running instance passes its health checks. `passes_readiness` tells whether it has
-    passed its readiness checks, and starts them if necessary.
+    `is_healthy` tells whether a running instance passes its health checks. `passes_readiness` tells whether the
+    instance has passed its readiness checks, and starts these checks if necessary.
     """
 
     def __init__(
@@ -96,7 +92,10 @@ class ResidentInstances:
         """Ids of the instances that have not passed their readiness checks since their hold ended."""
 
     def resume(self, instance: Instance) -> None:
-        """Take over the hold of an instance from the store. Its lease restarts, as the leaders' clocks may differ."""
+        """Continue the hold of an instance that a new leader has loaded from the store.
+
+        The lease starts again from its full length, because the old leader's clock may differ from ours.
+        """
         if instance.hold:
             self._renew_lease(instance.id, instance.hold)
             self._kill_if_held(instance.id)
@@ -132,14 +131,16 @@ class ResidentInstances:
         )
 
     def lost_volumes(self) -> list[LostVolume]:
-        """Return the apps and pods that have lost volumes, and have not been filled with saved data since."""
+        """Return a `LostVolume` for each app or pod that has lost volumes and whose data has not been restored
+        since.
+        """
         losses = []
         for app_id in sorted(self._history.ids()):
             if event := self._history.last_volume_loss(app_id):
                 successors = (
                     instance for instance in self._instances.list_by_app(app_id) if instance.created >= event.at
                 )
-                # A successor without a task has also started once if its incarnation has increased.
+                # A successor that has no task now has run before if its incarnation is above the initial 1.
                 has_started = any(instance.task or instance.incarnation > 1 for instance in successors)
                 losses.append(LostVolume(app=app_id, at=event.at, message=event.message, has_started=has_started))
         return losses
@@ -155,9 +156,10 @@ class ResidentInstances:
         self.hold(instance, hold)
 
     def hold(self, instance: Instance, hold: Hold, incarnation: int | None = None) -> None:
-        """Hold the instance: kill its task and start no other. If it is held already, renew the lease.
+        """Hold the instance: kill its task and start no other. If the instance is held already, renew the lease.
 
-        With `incarnation`, the request is refused if a task has started since the instance had that incarnation.
+        A client passes the `incarnation` that it saw when the instance stopped. The request is then refused if a task
+        has started since.
         """
         # With two holders, the first to finish would start the task while the other is still copying.
         if instance.hold and instance.hold.reason != hold.reason:
@@ -165,7 +167,8 @@ class ResidentInstances:
         # Marathon cannot kill an unreachable task, only forget it. The task could still be writing during the copy.
         if instance.condition is Condition.UNREACHABLE:
             raise ResidentConflict(instance, "is unreachable, so its task cannot be stopped")
-        # A renewal may arrive after the lease has expired. The client must then learn that its copy is out of date.
+        # A renewal may arrive after the lease has expired and the task has restarted. The client must then learn that
+        # its copy is out of date.
         if incarnation is not None:
             _require_unused_since(instance, incarnation)
 
@@ -174,17 +177,17 @@ class ResidentInstances:
             message = f"instance on {instance.agent.host} stopped for {hold.reason}"
             self._history.record_incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
-            # Kill only once the hold is stored. An earlier launch may still be waiting for the store, and the kill must
-            # not reach the master before that launch.
+            # Kill only after the hold is stored. A launch is sent to the master only after it is stored too, so an
+            # earlier launch may still be unsent. The kill must not reach the master before that launch.
             self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
         if instance.site is None:
-            # Ask for offers, on which the launcher reserves a site.
+            # The instance has no volumes yet. Ask for offers, so that the launcher can reserve a site.
             self._launcher.look_for_site()
 
     def release(self, instance: Instance, reason: str = "") -> None:
-        """End the instance's hold, so that it runs or stays suspended as its app's scale requires.
+        """End the instance's hold. The instance then runs again, unless it is suspended.
 
-        If `reason` is given, a hold with a different reason stays. A suspended instance without volumes is removed.
+        If `reason` is given, only a hold with that reason is ended. A suspended instance without volumes is removed.
         """
         if instance.hold is None or reason not in ("", instance.hold.reason):
             return
@@ -196,7 +199,11 @@ class ResidentInstances:
             self._put_released(instance)
 
     def rename(self, instance: Instance, hostname: str) -> None:
-        """Set the host name of a held instance, to match the one under which its new data were written."""
+        """Set the container's host name of a held instance.
+
+        Some programs store their data under the host name. Restored data therefore needs the host name that it was
+        written with.
+        """
         if instance.hold is None or instance.task:
             raise ResidentConflict(instance, "is not held stopped")
         siblings = (sibling for sibling in self._instances.list_by_app(instance.app_id) if sibling.id != instance.id)
@@ -205,14 +212,14 @@ class ResidentInstances:
         self._instances.put(_replace(instance, hostname=hostname), quiet=True)
 
     def start_over(self, instance: Instance, host: str, hold: Hold) -> None:
-        """Give up the instance's volumes on this host, and hold it until a client has filled new ones."""
+        """Give up the instance's volumes on this host, and hold the instance until a client has filled new volumes."""
         if instance.hold and instance.hold.reason != hold.reason:
             raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
         if instance.move:
             raise ResidentConflict(instance, "is moving to another agent")
         site = instance.site
         if site is None or site.agent.host != host:
-            # The client may repeat a request whose answer was lost.
+            # The volumes are gone already if the client repeats a request whose answer was lost.
             if instance.hold:
                 return
             raise ResidentConflict(instance, f"has no volumes on {host}")
@@ -220,7 +227,8 @@ class ResidentInstances:
             raise ResidentConflict(instance, f"still has a task on {host}")
 
         if instance.task:
-            # Killing an unreachable task makes Marathon forget it. It is really killed if its host returns.
+            # The task is unreachable, so this kill only makes Marathon forget it. The process is killed if its host
+            # returns.
             self._lifecycle.kill(instance)
             instance = self._instances.get(instance.id) or instance
         # The hold and the loss of the volumes are stored in one record, so no leader launches the instance on empty
@@ -230,7 +238,7 @@ class ResidentInstances:
         self._launcher.look_for_site()
 
     def note_filled(self, instance: Instance) -> None:
-        """Record that the instance's volumes have been filled, which ends the report of its app's lost volumes."""
+        """Record that the instance's volumes have been filled. Its app is then no longer reported by `lost_volumes`."""
         self._history.note_filled_volumes(instance)
 
     def _put_released(self, instance: Instance) -> None:
@@ -251,7 +259,9 @@ class ResidentInstances:
             self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire_lease(instance_id))
 
     def _expire_lease(self, instance_id: str) -> None:
-        """End a hold that was not renewed. Its client is gone, so a move that has not switched is abandoned too."""
+        """End a hold that was not renewed. The client is presumably gone, so also abandon a move that has not
+        switched.
+        """
         del self._leases[instance_id]
         if instance := self._instances.get(instance_id):
             is_abandoned = _get_move_stage(instance) in (MoveStage.PLACING, MoveStage.RESERVED)
@@ -266,7 +276,7 @@ class ResidentInstances:
     # Moves.
 
     def move(self, instance: Instance, host: str = "") -> None:
-        """Reserve a spare site on another agent: on `host`, or on any that the app's constraints allow."""
+        """Reserve a spare site on another agent: on `host` if given, or else wherever the app's constraints allow."""
         if instance.site is None:
             raise ResidentConflict(instance, "has no volumes yet")
         if _get_move_stage(instance) in (None, MoveStage.PLACING):
@@ -274,9 +284,11 @@ class ResidentInstances:
             self._launcher.look_for_site()
 
     def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
-        """Make the spare on this agent, which now has a copy of the data, the instance's site. End the hold.
+        """Make the spare the instance's site, now that the data has been copied to it, and end the hold.
 
-        `incarnation` is the one that the instance had when the copy was made.
+        `agent_id` is the agent of the spare. `incarnation` is the instance's incarnation at the time of the copy. It is
+        stored as `move.switched_at`, which is therefore not a time. It numbers the first task that may write to the
+        copy.
         """
         stage, site, spare = _get_move_stage(instance), instance.site, instance.spare
         # The client may repeat a request whose answer was lost.
@@ -289,7 +301,7 @@ class ResidentInstances:
         if site and not _volume_names(site).issubset(_volume_names(spare)):
             raise ResidentConflict(instance, "has got another volume since its move began")
 
-        # The switch and the end of the hold are stored in one record, so no leader finds only one of them.
+        # The switch and the end of the hold are stored in one record, so a new leader finds both or neither.
         self._put_released(
             _replace(_swap_site_and_spare(instance), move=Relocation(switched_at=incarnation), crashes=None)
         )
@@ -306,7 +318,7 @@ class ResidentInstances:
         self._abandon_spare(instance)
 
     def cancel(self, instance: Instance) -> None:
-        """Cancel a move: keep the instance on its old site or return it there, and release the copy."""
+        """Cancel a move: keep the instance on its old site or return it there, and release the other site."""
         if instance.move is None:
             return
         if instance.move.switched_at is not None:
@@ -321,8 +333,8 @@ class ResidentInstances:
     def give_up(self, instance: Instance, host: str) -> None:
         """Give up the instance's volumes on this host, whether they are its spare or its site.
 
-        If the instance loses its site just after a switch, it returns to its original volumes, provided that these are
-        still up to date. If it has no such volumes, it is removed, and a new instance replaces it.
+        If the site is lost just after a switch, the instance returns to its original volumes, provided that they are
+        still up to date. In any other case, losing the site removes the instance, and a new instance replaces it.
         """
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
@@ -337,14 +349,14 @@ class ResidentInstances:
     def _abandon_spare(self, instance: Instance) -> None:
         """End the move and forget the spare.
 
-        The spare's agent is leaving the cluster, so Marathon asks for offers only once. It does not keep asking until
-        it can release the spare's reservation.
+        A reservation can only be released when it is offered. But the spare's agent is leaving the cluster, and may
+        never make another offer. So Marathon asks for offers once, instead of asking until the reservation is released.
         """
         self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
         self._launcher.look_for_reservation()
 
     def _without_spare(self, instance: Instance) -> Instance:
-        """Return the instance without its spare, and have the spare's reservation released."""
+        """Have the launcher release the spare's reservation, and return the instance without its spare."""
         if instance.spare and instance.spare.reservation.confirmed:
             self._launcher.release(instance.spare.reservation)
         return _replace(instance, spare=None)
@@ -356,7 +368,7 @@ class ResidentInstances:
         return not instance.app.checked or bool(self._is_healthy(instance))
 
     def _awaits_readiness(self, instance: Instance) -> bool:
-        """Return whether an instance has yet to pass its readiness checks after a hold. Asking starts them."""
+        """Return whether an instance has yet to pass its readiness checks after a hold. This call starts the checks."""
         if instance.id in self._awaiting_readiness and self._is_ready(instance) and self._passes_readiness(instance):
             self._awaiting_readiness.remove(instance.id)
         return instance.id in self._awaiting_readiness
@@ -394,7 +406,8 @@ def _awaits_first_start(instance: Instance) -> bool:
 def _get_launch_error(instance: Instance) -> str:
     """Return why the instance's first start on the copy has failed, or "".
 
-    The last crash counts only if it happened on the current agent. Otherwise it dates from before the move.
+    `instance.crashes` describes the last crash. If that crash happened on another agent, it dates from before the move,
+    and is ignored.
     """
     crashes, agent = instance.crashes, instance.agent
     if _awaits_first_start(instance) and crashes and agent and crashes.task.agent_id == agent.id:
@@ -405,7 +418,7 @@ def _get_launch_error(instance: Instance) -> str:
 def _can_return(instance: Instance) -> bool:
     """Return whether the instance has switched, but its original volumes are certainly still up to date.
 
-    It must have no task at all, because one that is being launched may start at any moment.
+    The instance must have no task at all, because a task that is being launched may start at any moment.
     """
     return _awaits_first_start(instance) and instance.task is None
 
@@ -420,7 +433,10 @@ def _swap_site_and_spare(instance: Instance) -> Instance:
 
 
 def _describe_site(site: ReservationSite | None) -> VolumeSite | None:
-    """Return a confirmed site as the API shows it, or None. A volume that could not be created has the size 0."""
+    """Return a site as the API shows it, or None unless its reservation is known to exist.
+
+    A volume that could not be created has the size 0.
+    """
     if site is None or not site.reservation.confirmed:
         return None
     volumes = tuple(

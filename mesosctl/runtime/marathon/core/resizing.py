@@ -1,21 +1,21 @@
 """Resizes the reservations of instances with persistent volumes when their app's definition changes.
 
-Such an instance (a *resident* one) runs on resources that are reserved for it on one agent, and is upgraded in place.
-If the new definition needs more or less, the launch queue lets `Resizer` answer that agent's offers with these
-operations:
+Such an instance is called *resident*. It runs on resources that are reserved for it on one agent, and is upgraded in
+place. If the new definition needs more or fewer resources, `Resizer` answers that agent's offers with these operations:
 
     while the old task runs     RESERVE what is missing. No old task is stopped until all reservations have room.
     after it has ended          GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the task.
     once the new task works     UNRESERVE the surplus, when a rollback is no longer likely to need it.
 
-What is reserved in addition gets the labels of the existing reservation. DESTROY is never sent from here.
+Added resources get the labels of the existing reservation, and so become part of it. This module never destroys a
+volume.
 
-Each step follows from an offer and the definition, and counts as done only when a later offer shows its result. So no
-progress is stored: a new leader continues, and an operation that was lost with a master is repeated. There is one step
-per offer, because Apache Mesos does not allow a volume to be used in the same call that grows it.
+Each step is computed from an offer and the definition, and counts as done only when a later offer shows its result. So
+no progress has to be stored. A new leader continues from the next offer, and an operation that a failing master has
+lost is simply sent again. There is one step per offer, because Apache Mesos does not allow a volume to be used in the
+same call that grows it.
 
-The *idle* resources of a reservation are those that no task uses, so that they appear in offers. An *obstacle* is a
-reason, shown to users, why a reservation cannot grow.
+The *idle* resources of a reservation are the resources that no task uses. Only these appear in offers.
 """
 
 from __future__ import annotations
@@ -71,8 +71,10 @@ class _Stage(Enum):
 class _Resize:
     """What offers have shown about one reservation.
 
-    It is valid as long as `situation` stays the same: the reservation, the task, and what the definition needs.
-    `operation` is the kind that was last sent, and `attempts` counts how often in a row.
+    `situation` combines the reservation's id, the task's id, and the needs of the definition. When any of these
+    changes, a new `_Resize` begins, and `since` is that time. `obstacle` tells users why the reservation cannot grow.
+    `operation` is the type of the last operation that was sent, and `attempts` counts how often in a row that type was
+    sent.
     """
 
     situation: object
@@ -87,7 +89,7 @@ class Resizer:
     """Tracks which reservations do not fit their definition, and produces the operations that resize them.
 
     `definition` returns the definition that an instance should run next. `faults` catches exceptions, so that an error
-    with one app does not affect the others.
+    with one app does not affect the others. `want_offers` asks the master for new offers.
     """
 
     def __init__(
@@ -110,7 +112,10 @@ class Resizer:
         self._resizes: dict[str, _Resize] = {}
         """The state of each resize, by instance id."""
         self._deployed_at: dict[str, float | None] = {}
-        """When each resident app's last deployment ended or this Marathon began to lead; None during a deployment."""
+        """For each resident app, when its last deployment ended, or None during a deployment.
+
+        If the app was not deployed under this leader, it is the time when this leader first reviewed the app.
+        """
 
     @property
     def wants_offers(self) -> bool:
@@ -118,9 +123,9 @@ class Resizer:
         return any(resize.stage is not _Stage.EXACT for resize in self._resizes.values())
 
     def review(self, app_id: str, *, is_deploying: bool) -> None:
-        """Check a resident app after any change to it or its instances, and ask for the offers that it needs.
+        """Start the resizes that a resident app needs. Call this after any change to the app or its instances.
 
-        Offers are needed when a resize begins, and again after a deployment, to release the surplus.
+        Offers are requested when a resize begins, and again after a deployment, to release the surplus.
         """
         instances = [instance for instance in self._instances.list_by_app(app_id) if _is_resizable(instance)]
         for instance in instances:
@@ -154,7 +159,7 @@ class Resizer:
     def is_unfinished(self, instance: Instance) -> bool:
         """Return whether the instance's reservation or volumes still have to grow before its next start.
 
-        If so, only a release of Marathon that supports resizing can start the instance.
+        mesosctl warns about such instances before a downgrade, because a Marathon without resizing cannot start them.
         """
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
@@ -165,6 +170,7 @@ class Resizer:
         return self._resizes[instance.id].obstacle if self.is_lacking(instance) else None
 
     def seconds_waited(self, lacking: Instance) -> float:
+        """Return how long the instance has waited for its reservation to grow. `is_lacking` must be true for it."""
         return self._clock.monotonic() - self._resizes[lacking.id].since
 
     def use_offer(
@@ -172,8 +178,8 @@ class Resizer:
     ) -> tuple[RemainingOffer, list[_Operation]]:
         """Take the next step for each reservation on the offer's agent, until there are `most` operations.
 
-        Return the rest of the offer, and the operations. The rest leaves out the reservations on which no task may be
-        launched yet.
+        Return the rest of the offer, and the operations. A reservation that is being changed or is still too small is
+        removed from the rest, so that no task is launched on it.
         """
         operations: list[_Operation] = []
         for instance in self._list_instances_on_agent(remaining):
@@ -203,8 +209,8 @@ class Resizer:
     ) -> tuple[ResourcePool, list[_Operation]]:
         """Work out the next operations for one instance's reservation.
 
-        They either reserve more, grow and create volumes, or unreserve a surplus. Return the unreserved resources that
-        remain in the offer, and the operations, of which there may be none.
+        The operations either reserve more, grow and create volumes, or unreserve a surplus. Return the unreserved
+        resources that remain in the offer, and the list of operations, which may be empty.
         """
         assert instance.reservation
         reservation_id = instance.reservation.id
@@ -246,18 +252,21 @@ class Resizer:
     def _sync_volumes_with_offer(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
         """Update a stopped instance's volume records from an offer's `idle` resources, and return the instance.
 
-        An instance with a task is returned unchanged. Return None if nothing should be done for it on this offer.
+        An instance with a task is returned unchanged. Return None if this offer must not be used to resize the
+        instance.
         """
         if instance.task:
-            # If a task's volume is offered, the task has ended, although its status update has not arrived yet.
-            # Likewise, some containers of a pod may have ended. What they have freed must not be taken for a surplus.
+            # The resources of a task that has just ended are idle too, and must not be mistaken for a surplus. The
+            # offer may arrive before the task's status update. An offered volume shows that the task has ended. For a
+            # pod, single containers can end without such a sign, so a pod is skipped unless it is already being
+            # resized.
             has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
             may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
             return None if has_ended or may_have_ended_in_part else instance
 
         if instance.suspended and self._deployed_at.get(instance.app_id) is None:
-            # A suspended instance is stopped, but keeps its volumes. A volume that has grown can never shrink again, so
-            # these volumes grow only once the deployment has succeeded.
+            # A suspended instance is stopped, but keeps its volumes. A volume can never shrink again, so these volumes
+            # do not grow while a deployment is running and might still be rolled back.
             return None
         if instance.move and instance.hold:
             # The instance is stopped for a move to another agent, and its volumes are being copied.
@@ -274,7 +283,7 @@ class Resizer:
     def _make_volume_operations(
         self, instance: Instance, fit: ReservationFit, idle: Sequence[Resource]
     ) -> list[_Operation]:
-        """Return the operations that grow the existing volumes and create the new ones, from reserved disk space."""
+        """Return the operations that grow existing volumes and create new volumes, from reserved disk space."""
         offered = volumes_by_id(idle)
         existing = {volume.path: offered[volume.id] for volume in recorded_volumes(instance)}
         operations = []
@@ -288,7 +297,7 @@ class Resizer:
         return operations
 
     def _count_attempt(self, resize: _Resize, operation: _Operation, host: str) -> None:
-        """Count that an operation is being sent, and record an obstacle if it has been repeated too often."""
+        """Count an attempt to send this operation. After too many attempts, record an obstacle."""
         assert operation.type
         resize.attempts = resize.attempts + 1 if operation.type is resize.operation else 1
         resize.operation = operation.type
@@ -297,7 +306,7 @@ class Resizer:
         )
 
     def _set_stage(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
-        """Change the stage of a resize and, if it differs, have the app reconciled."""
+        """Set the stage of a resize. If the stage has changed, have the app reconciled."""
         if stage is not resize.stage:
             resize.stage = stage
             self._instances.announce(instance.app_id)
@@ -312,20 +321,23 @@ class Resizer:
         return instance.condition is Condition.RUNNING and self._instances.age(instance.task) >= KEEP_SECONDS
 
     def _get_or_start_resize(self, instance: Instance) -> _Resize:
-        """Return the state of the instance's resize, starting a new one if its situation has changed."""
+        """Return the state of the instance's resize. A new resize begins if `_Resize.situation` has changed."""
         assert instance.reservation
         task_id = instance.task.id if instance.task else None
         situation = (instance.reservation.id, task_id, _summarize_needs(self._definition(instance)))
         resize = self._resizes.get(instance.id)
         if resize is None or resize.situation != situation:
-            # With nothing on offer, any need beyond what the instance already uses shows as a shortage.
+            # Compute the fit for an empty offer. Any need beyond what the instance already uses then shows as a
+            # shortage.
             needs_more = self._compute_fit(instance, idle=(), free=ResourcePool(())).is_short
             stage = _Stage.LACKING if needs_more else _Stage.SUFFICIENT
             resize = self._resizes[instance.id] = _Resize(situation, self._clock.monotonic(), stage)
         return resize
 
     def _has_changed_needs(self, instance: Instance) -> bool:
-        """Return whether the instance's next definition needs other resources or volumes than its current one."""
+        """Return whether the instance's next definition needs other resources or volumes than its current
+        definition.
+        """
         spec = self._definition(instance)
         return spec is not instance.app and _summarize_needs(spec) != _summarize_needs(instance.app)
 
@@ -339,5 +351,5 @@ def _is_resizable(instance: Instance) -> bool:
 
 
 def _summarize_needs(spec: RunSpec) -> object:
-    """Return everything that a reservation is made for, as a value that is only meant to be compared."""
+    """Return the resources and volume sizes that the definition needs, as a value that is only meant to be compared."""
     return list_demands(spec), defined_sizes(spec)

@@ -1,13 +1,15 @@
 """Decides when Marathon sends a *revive*, the call that asks the Mesos master to send offers again.
 
-The master holds back the resources that Marathon has declined, and all resources while offers are suppressed. So each
-launch begins with a revive, which should not be delayed. But a revive makes the master offer every agent again, which
-is expensive in a large cluster. A requested revive is therefore sent immediately, except in three cases:
+The master does not offer resources again that Marathon has declined. While Marathon has suppressed offers, the master
+offers nothing at all. So each launch begins with a revive, which should not be delayed. But a revive makes the master
+offer every agent again, which is expensive in a large cluster. A requested revive is therefore sent immediately, except
+in three cases:
 
-- Marathon has answered no offers since the last revive, so the master is holding nothing back. In this way, requests
-  that arrive together share one revive.
+- Marathon has answered no offers since the last revive. The master is then holding nothing back, so another revive
+  would be useless. In this way, requests that arrive together share one revive.
 - The request is for the retry of a failed app. Crash loops cause at most one revive a second, however many apps crash.
-- Recent revives have used up the *budget*, which limits how many offers Marathon declines per second.
+- Marathon has recently declined too many offers. Each declined offer is charged to a *budget*, a token bucket that
+  refills at a fixed rate. The next revive waits while the budget is overdrawn.
 
 `--min_revive_offers_interval` replaces these rules with a fixed interval.
 """
@@ -21,16 +23,16 @@ from mesosctl.runtime.clock import Clock, Timer
 
 _RETRY_SECONDS = 1.0
 _LONGEST_PAUSE = 5.0
-"""The longest wait after the previous revive. There is a limit because that revive may have been lost."""
+"""The longest that a request waits after the previous revive. Without a limit, a lost revive would block all others."""
 _DECLINES_PER_SECOND, _DECLINES_AT_ONCE = 200, 1000
-"""The budget's rate and its burst size. A declined offer costs the master and Marathon a millisecond or two."""
+"""The budget's refill rate and its capacity. A declined offer costs the master and Marathon a millisecond or two."""
 
 
 class Revives:
     """Calls `revive` when a revive is both requested and allowed. Times are on the monotonic clock.
 
-    `interval` is the fixed interval, if one is set. `delays` returns the time at which the backoff of each waiting app
-    ends.
+    `interval` is the value of `--min_revive_offers_interval`, if that is set. An app that has failed must wait for a
+    backoff before its next launch. `delays` returns the time at which each such backoff ends.
     """
 
     def __init__(
@@ -70,7 +72,7 @@ class Revives:
         """Note that the master has received answers to some offers, and charge the declined ones to the budget."""
         now = self._clock.monotonic()
         full_at = max(self._budget_full_at, now) + declined / _DECLINES_PER_SECOND
-        # Limit the debt to what is refilled during the longest pause.
+        # Limit the overdraft, so that it is always repaid within `_LONGEST_PAUSE`.
         self._budget_full_at = min(full_at, now + _DECLINES_AT_ONCE / _DECLINES_PER_SECOND + _LONGEST_PAUSE)
         self._answered = True
         self._schedule()
@@ -107,7 +109,9 @@ class Revives:
             self._timer = self._clock.after(wait, self._send)
 
     def _send(self) -> None:
-        """Send a revive, and request the next one for the first app whose backoff has not ended yet."""
+        """Send a revive. If some apps are still in their backoff, request another revive for when the first backoff
+        ends.
+        """
         self._timer = None
         self._requested_for = inf
         self._answered = False

@@ -1,7 +1,7 @@
-"""Works out whether an app's new instances would fit on the agents, beside its old ones or in their place.
+"""Works out whether an app's new instances would fit on the agents, either beside the old instances or instead.
 
-It simulates launches on the agents' last offers, and changes nothing. During an upgrade, `giving_way.py` uses it to
-decide whether stopping an old instance would help, and `diagnosis.py` to explain why the new ones are waiting.
+This module simulates launches on the agents' last offers, and changes nothing. During an upgrade, `giving_way.py` asks
+it whether stopping an old instance would help. `diagnosis.py` uses it to explain why the new instances are waiting.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 class RoomForApp:
     """The room that the agents have for new instances of one app.
 
-    `offers` show what is free, and an agent without an offer is assumed to be full. `placed` counts the app's existing
-    instances for its constraints.
+    `offers` show what is free. An agent without an offer is assumed to be full. `placed` counts the app's existing
+    instances on each agent, which the placement constraints need.
     """
 
     def __init__(
@@ -41,7 +41,7 @@ class RoomForApp:
         offers = deque(self._simulate_offers_without(without))
         misses = 0
 
-        # The offers take turns. Give up after a whole round in which none of them took an instance.
+        # Try the offers in rotation. Give up after a whole round in which no offer had room for an instance.
         while count > 0 and misses < len(offers):
             offer = offers.popleft()
             match = self._matcher.match(self._app, offer, placed, self._now)
@@ -50,15 +50,16 @@ class RoomForApp:
                 placed.add_new(offer.agent)
                 offers.append(offer._replace(pool=match.left))
             elif match == (Reason.CONSTRAINT,):
-                # Only a constraint refused this offer. With GROUP_BY, it may fit once other groups have grown. An offer
-                # that is refused for any other reason drops out.
+                # Only a constraint ruled out this offer. With GROUP_BY, the offer may be allowed once other groups of
+                # agents have more instances, so keep it. An offer that fails for any other reason is dropped.
                 misses += 1
                 offers.append(offer)
         return count <= 0
 
     def _simulate_offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
-        """Return the offers as they would be once these instances have stopped. The offers of their agents come
-        first.
+        """Return the offers as they would be once these instances have stopped.
+
+        The offers of the stopped instances' agents come first.
         """
         offers: dict[str, RemainingOffer] = {}
         for instance in stopped:
@@ -79,7 +80,7 @@ class RoomForApp:
         if ports := [f"{port}-{port}" for task in instance.tasks for port in task.host_ports]:
             amounts.append(f"ports:[{','.join(ports)}]")
 
-        # Any role will do whose resources the app accepts.
+        # The freed resources need a role. Any role that the app accepts gives the same result.
         role = next(iter(self._matcher.roles(instance.app)))
         return Resources.parse(";".join(amounts), default_role=role)
 

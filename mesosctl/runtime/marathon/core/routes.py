@@ -1,9 +1,9 @@
 """Computes the routes for the ingress, the HAProxy that sends outside requests to Marathon's apps.
 
 An app asks for a *route* to one of its ports through labels. Each route *claims* host names and a service port (a port
-on which the ingress listens). If several apps make the same claim, the most senior app wins: see `_rank_by_seniority`.
-`RouteTable` settles these claims, and adds to each route its *upstreams*, the tasks that can take requests. The result
-is served to the ingress, and `serving.py` compares it with what the ingress reports.
+on which the ingress listens). If several apps make the same claim, only one app gets it: see `_rank_by_seniority`.
+`RouteTable` decides these conflicts, and adds to each route its *upstreams*, the tasks that can take requests. The
+ingress fetches the result from Marathon, and reports back what it serves. `serving.py` compares the two.
 """
 
 from __future__ import annotations
@@ -45,17 +45,18 @@ class RouteSource(Protocol):
 
 
 class AppRoutes(NamedTuple):
-    """The routes that an app asks for, and which parts of them it does not get."""
+    """The routes that an app asks for, and the host names and ports that the app does not get."""
 
     app: App
     exposure: Exposure
     """The routes that the app's labels ask for."""
     lost: dict[IngressClaim, str]
-    """The app's claims that belong to another app, each with that app's id."""
+    """The app's claims that another app has won. The value is the winner's id."""
     private_ports: set[int]
-    """The indexes of the app's ports whose service port is not published.
+    """The indexes of the app's ports for which `publishes_port` is turned off in the route that the ingress gets.
 
-    The cause may be this app's labels, or those of another app in the same `HAPROXY_DEPLOYMENT_GROUP`.
+    Either the app's own labels do not ask for a public service port, or the labels of another app in the same
+    `HAPROXY_DEPLOYMENT_GROUP` prevent it.
     """
 
     @property
@@ -64,7 +65,7 @@ class AppRoutes(NamedTuple):
         return [*self.exposure.problems, *lost]
 
     def find_holder(self, route: IngressRoute, name: str) -> str | None:
-        """Return the id of the other app that holds one of this route's claims, or None.
+        """Return the id of the other app that has won a claim of this route, or None.
 
         `name` identifies the claim, as in `host name a.example` or `port 10000`.
         """
@@ -75,14 +76,17 @@ class AppRoutes(NamedTuple):
 
 
 class LiveRoute(NamedTuple):
-    """A route as it is sent to the ingress, with the revision by which the ingress confirms it."""
+    """A route as it is sent to the ingress.
+
+    `revision` has hashes of the route. The ingress reports them back to confirm that it serves this version.
+    """
 
     route: IngressRoute
     revision: RouteRevision
 
 
 class RouteTable:
-    """The routes of all apps. The claims are settled again whenever the tree of apps changes."""
+    """The routes of all apps. Conflicting claims are decided again whenever any app's definition changes."""
 
     def __init__(self, workloads: RouteSource) -> None:
         self._workloads = workloads
@@ -96,7 +100,9 @@ class RouteTable:
         return self._apps
 
     def make_live_route(self, app_routes: AppRoutes, requested: IngressRoute) -> LiveRoute:
-        """Return a requested route as the ingress gets it: without the claims of other apps, and with its tasks."""
+        """Return a requested route as the ingress gets it: with its tasks, and without the claims that other apps
+        won.
+        """
         hosts = tuple(host for host in requested.hosts if not app_routes.find_holder(requested, f"host name {host}"))
         port = None if app_routes.find_holder(requested, f"port {requested.port}") else requested.port
         publishes_port = requested.publishes_port and requested.index not in app_routes.private_ports
@@ -110,7 +116,7 @@ class RouteTable:
         return LiveRoute(_replace(layout, instances=app_routes.app.instances, upstreams=upstreams), revision)
 
     def _settle_claims(self) -> dict[str, AppRoutes]:
-        """Give each host name and port to the most senior app that claims it, and return the routes by app id."""
+        """Give each host name and port to the highest-ranking app that claims it, and return the routes by app id."""
         holders: dict[IngressClaim, IngressRoute] = {}
         settled = {}
         apps = (spec for spec in self._workloads.specs.values() if isinstance(spec, App))
@@ -119,7 +125,9 @@ class RouteTable:
             exposure = cached.exposure if cached and cached.app is app else compute_exposure(app)
 
             lost = {}
-            # A route that is refused for a wrong label still keeps its claims from other apps.
+            # A route with an invalid label is not served (`refused`). It still wins its claims, so that no other app
+            # can take them. Routes with the same `owner` do not conflict: they belong to one port of one app or
+            # deployment group.
             for route in (*exposure.refused, *exposure.routes):
                 for claim in sorted(route.claims):
                     holder = holders.setdefault(claim, route)
@@ -142,7 +150,8 @@ class RouteTable:
 def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
     """Add the lost claims and private ports of apps that have the same `HAPROXY_DEPLOYMENT_GROUP` label.
 
-    The ingress serves such apps together. `resolve_members` decides what each of them gets.
+    The ingress serves such apps together, as in a blue-green release. `resolve_members` decides which claims each app
+    of the group gets.
     """
     routes = (route for app_routes in apps.values() for route in app_routes.exposure.routes)
     for member in resolve_members(routes):
@@ -156,7 +165,8 @@ def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
 def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
     """Return the sort key for competing claims: apps with ingress labels first, then the oldest configuration.
 
-    This only settles conflicts from before the cluster had an ingress. Since then, the API refuses a conflicting claim.
+    In a cluster with an ingress, the API refuses a definition with a conflicting claim. So conflicts only exist between
+    apps that were defined before the ingress was added.
     """
     configured_at = app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version
     return not has_labels(app), configured_at, app.id
@@ -165,8 +175,8 @@ def _rank_by_seniority(app: App) -> tuple[bool, str, str]:
 def _is_probed(app: App, route: IngressRoute) -> bool:
     """Return whether the ingress should test this port, because the definition shows that the app listens there.
 
-    A health check, an ingress label or a container port shows that. Merely having a port does not: apps get one by
-    default, and many never use it.
+    A health check of the port (`route.checked`), an ingress label or a container port is such evidence. Merely having a
+    port is not, because apps get a port by default, and many never use it.
     """
     if route.checked or has_labels(app):
         return True
@@ -175,9 +185,10 @@ def _is_probed(app: App, route: IngressRoute) -> bool:
 
 
 def _find_task_address(instance: Instance, index: int) -> tuple[str, int] | None:
-    """Return the host and port at which the instance's port with this index is reached, or None.
+    """Return the host and port where the instance's port with this index can be reached, or None.
 
-    This is the agent's host and the host port, or the container's own address if the port has no host port.
+    Normally these are the agent's host name and the host port. A port without a host port is reached at the container's
+    own IP address.
     """
     app, task = instance.app, instance.task
     if not (task and instance.agent and isinstance(app, App) and index < len(app.ports)):
@@ -193,7 +204,7 @@ def _find_task_address(instance: Instance, index: int) -> tuple[str, int] | None
 def _compute_digest(value: object) -> str:
     """Return a short hash of the value.
 
-    The ingress only hands the hash back, so different releases need not use the same algorithm. The algorithm must be
-    one that is allowed in FIPS mode.
+    The ingress never computes this hash, but only reports it back. So a later release may change the algorithm. The
+    algorithm must be allowed in FIPS mode.
     """
     return hashlib.sha256(msgspec.json.encode(value)).hexdigest()[:12]

@@ -1,13 +1,14 @@
 """The secrets that Marathon stores for apps, such as passwords, and their decryption at each launch.
 
-A secret is stored *sealed*: encrypted with AES-256-GCM and bound to its name. Its record also keeps the previous value,
-for a rollback. `SecretStore` decrypts the values for a launch, and computes the new record when a value is set.
+A secret is stored *sealed*, which means encrypted with AES-256-GCM. It can only be decrypted under its own name. The
+stored record also keeps the previous value, for a rollback. `SecretStore` decrypts the values for a launch, and
+computes the new record when a value is set.
 
-A task gets the values that are current at its launch, and keeps them. So its launch time shows which value it has, and
-nothing about secrets has to be stored with the task.
+A task gets the values that are current at its launch, and keeps them. So a task's launch time shows which value it has,
+and nothing about secrets has to be stored with the task.
 
-A *definition* (`spec`) is that of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that
-it uses, and its variables and volumes refer to that local name.
+`spec` is the definition of an app or a pod. Its `secrets` field gives a *local name* to each stored secret that it
+uses. The definition's variables and volumes refer to secrets by these local names.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class SealedSecret(msgspec.Struct, frozen=True):
     """A secret as it is stored."""
 
     key: str = msgspec.field(name="key")
-    """The fingerprint of the key that has encrypted it."""
+    """The fingerprint of the key that encrypted the value."""
     data: bytes = msgspec.field(name="data")
     """The nonce, the ciphertext and the tag."""
     changed: float = msgspec.field(name="changed")
@@ -54,10 +55,11 @@ class SealedSecret(msgspec.Struct, frozen=True):
     periods: tuple[tuple[float, float], ...] = msgspec.field(name="periods", default=())
     """The start and end of each earlier period in which this was the current value.
 
-    A period is kept only as long as a task exists that was launched during that period.
+    A value can become current more than once, as after a rollback. A period is kept only while a task from that period
+    still exists.
     """
     previous: SealedSecret | None = msgspec.field(name="previous", default=None)
-    """The value that a rollback returns to. It has no previous value itself."""
+    """The value that a rollback returns to. Its own `previous` is always None."""
     is_rollback: bool = msgspec.field(name="is_rollback", default=False)
     """Whether a rollback made this the current value, and nobody has set the secret since."""
 
@@ -67,14 +69,14 @@ class SealedSecret(msgspec.Struct, frozen=True):
 
 
 class SecretUsers(NamedTuple):
-    """The ids of the apps and pods that run with a secret, sorted by which value their tasks have."""
+    """The ids of the apps and pods that use a secret, grouped by the value that their tasks were launched with."""
 
     outdated: set[str]
-    """Those with a task that has another value than the current one."""
+    """Apps and pods with a task that does not have the current value."""
     on_previous: set[str]
-    """Those with a task that has the previous value. They are also `outdated`."""
+    """Apps and pods with a task that has the previous value. They are also `outdated`."""
     up_to_date: set[str]
-    """Those whose tasks all have the current value, and of which at least one task has started."""
+    """Apps and pods that have a started task, and whose tasks all have the current value."""
 
 
 class SecretLaunch(NamedTuple):
@@ -93,9 +95,9 @@ class UnavailableSecretError(Exception):
 class SecretStore:
     """Encrypts and decrypts secrets. It does not write to Marathon's store itself.
 
-    `keys` returns the current encryption keys, of which the first is used to encrypt; it may raise
-    UnavailableSecretError. Without `keys`, secrets are turned off. `apache_mesos` tells whether the cluster runs Apache
-    Mesos instead of mesosctl's bundled runtime.
+    `keys` returns the current encryption keys, or raises UnavailableSecretError. New values are encrypted with the
+    first key. If `keys` is None, secrets are turned off. `apache_mesos` tells whether the cluster runs Apache Mesos
+    instead of mesosctl's own implementation of Mesos.
     """
 
     def __init__(
@@ -106,9 +108,9 @@ class SecretStore:
         apache_mesos: bool = False,
     ) -> None:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
-        """The stored secrets, by name. Whoever stores the secrets keeps this up to date."""
+        """The stored secrets, by name. The caller updates this whenever it stores a secret."""
         self.more_users: Callable[[], Iterable[RunSpec]] = tuple
-        """Returns further definitions that use secrets, such as those of jobs. By default there are none.
+        """Returns definitions that may use secrets but are not apps or pods, such as jobs. By default there are none.
 
         The API consults this so that it does not remove a secret that is in use.
         """
@@ -137,10 +139,10 @@ class SecretStore:
                 yield Violation(path, str(error))
 
     def _find_unsupported_uses(self, spec: RunSpec) -> list[Violation]:
-        """Return the definition's uses of secrets that Apache Mesos does not support, if this cluster runs Apache
-        Mesos.
+        """Return a violation for each use of a secret that this cluster cannot provide because it runs Apache Mesos.
 
-        The API refuses such definitions, but they can arrive in the backup of a cluster with the bundled runtime.
+        The API refuses such definitions. They can still arrive in a backup from a cluster that ran mesosctl's own
+        Mesos.
         """
         uses = find_refused_secrets(spec) if self._apache_mesos else ()
         return [Violation("/secrets", f"{use.path}: {use.message}") for use in uses]
@@ -163,9 +165,9 @@ class SecretStore:
     ) -> SealedSecret:
         """Return the record to store when a secret is set to `value`.
 
-        The record includes the value that a rollback would return to, which is normally the one being replaced.
-        `launches` are the existing tasks that use the secret. Setting the current value again changes nothing, so no
-        app becomes outdated. Raise UnavailableSecretError if the value cannot be encrypted.
+        The record includes the value for a rollback, which is normally the value being replaced. `launches` are the
+        existing tasks that use the secret, and `by` is the user who sets it. Setting the current value again changes
+        nothing, so no app becomes outdated. Raise UnavailableSecretError if the value cannot be encrypted.
         """
         current = self.sealed.get(name)
         if current is None:
@@ -185,8 +187,8 @@ class SecretStore:
 
         users = classify_users(current, launches)
         if previous and users.on_previous and not users.up_to_date:
-            # No app has moved to the value that is being superseded. So the previous value is the last that is known to
-            # work, and remains the one that a rollback returns to.
+            # No app has fully moved to the value that is being replaced, so that value is not known to work. Keep the
+            # older value, which some apps still run with, as the value for a rollback.
             return replace(updated, previous=_prune_periods(previous, launches))
         return replace(updated, previous=_prune_periods(superseded, launches))
 
@@ -201,14 +203,16 @@ class SecretStore:
         return SealedSecret(secret_cipher.fingerprint(key), secret_cipher.encrypt(key, name, value), now, by)
 
     def _read_value_for(self, spec: RunSpec, name: str) -> bytes:
-        """Return a secret's value, provided that the definition can use it: a variable can only hold text."""
+        """Return a secret's value. Raise UnavailableSecretError if the definition puts a binary value into a
+        variable.
+        """
         value = self._read_value(name)
         if is_variable(spec, name) and not is_text(value):
             raise UnavailableSecretError(f"the secret {name} is not text, so it can only be a file")
         return value
 
     def _has_value(self, name: str, sealed: SealedSecret, value: bytes) -> bool:
-        """Return whether a sealed secret has this value. An unreadable one does not."""
+        """Return whether a sealed secret has this value. Return False if the secret cannot be decrypted."""
         try:
             return hmac.compare_digest(self._decrypt(name, sealed), value)
         except UnavailableSecretError:
@@ -216,8 +220,8 @@ class SecretStore:
 
     def _read_value(self, name: str) -> bytes:
         if name not in self.sealed:
-            # If secrets are turned off, this call raises the error that says so, which is more useful than the one
-            # below.
+            # If secrets are turned off, this call raises an error that says so. That is more useful than "does not
+            # exist".
             self._get_keys()
             raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
         return self._decrypt(name, self.sealed[name])
@@ -241,7 +245,7 @@ class SecretStore:
 
 
 def classify_users(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUsers:
-    """Sort the apps and pods that use a secret by the value that their tasks were launched with."""
+    """Group the apps and pods that use a secret by the value that their tasks were launched with."""
     old = [launch for launch in launches if not _is_current(sealed, launch.at)]
     outdated = {launch.id for launch in old}
     return SecretUsers(
@@ -257,7 +261,7 @@ def _is_current(sealed: SealedSecret, launched_at: float) -> bool:
 
 
 def _prune_periods(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
-    """Return the secret without the periods from which no task is left, so that its record does not keep growing."""
+    """Return the secret with only those periods in which an existing task was launched, so the record stays small."""
     periods = ((start, end) for start, end in sealed.periods if any(start <= launch.at < end for launch in launches))
     return replace(sealed, periods=tuple(periods))
 
