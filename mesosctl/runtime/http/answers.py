@@ -24,7 +24,7 @@ _LARGE_BODY_BYTES = 2**18
 _GZIP_LEVEL = 1
 """The fastest level of gzip.
 
-It still shrinks the JSON state of thousands of tasks to a fortieth of its size, and takes a fifth of the time of the
+Even this level shrinks the JSON state of thousands of tasks to a fortieth of its size. It is five times as fast as the
 usual level.
 """
 

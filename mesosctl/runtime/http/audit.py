@@ -1,11 +1,11 @@
 """The audit log of the master, the agent and Marathon, which records every change and every refused request.
 
-Each entry is one line in the server's log: the word `audit`, followed by a JSON object with the user name (`login`),
-the action, the action's object and the result. Bodies and query strings are never logged, because they may hold
-secrets. A "refusal" is a request that was denied for lack of credentials or rights.
+Each entry is one line in the server's log: the word `audit`, followed by a JSON object. The object has the user name
+(`login`), the action, the action's target (`object`) and the result. Bodies and query strings are never logged, because
+they may hold secrets. A "refusal" is a request that was denied for lack of credentials or rights.
 
 A server installs `AuditLog.middleware` before its authentication. By default, every request except GET, HEAD and
-OPTIONS counts as a change, with its method as the action and its path as the object. A handler can correct that by
+OPTIONS counts as a change, with its method as the action and its path as the target. A handler can correct the entry by
 calling `amend_audit_entry`.
 """
 
@@ -31,7 +31,7 @@ AuditResult = Literal["done", "refused", "failed"]
 WINDOW_SECONDS = 60.0
 """Refusals are counted in windows of this length, to limit how many are logged."""
 REFUSALS_PER_CALLER = 60
-"""The most refusals logged per window for one caller, which is an authenticated user or else an address."""
+"""The most refusals logged per window for one caller. A caller is a user, or an address if nobody has logged in."""
 REFUSALS_OF_ALL_ANONYMOUS = 300
 """The most refusals logged per window for all unauthenticated callers together."""
 _MAX_FIELD_CHARACTERS = 300
@@ -50,7 +50,7 @@ class _Attempt:
     """Whether the request changes something. If not, it is logged only when it is refused."""
     login: str | None = None
     proven: bool = False
-    """Whether the caller has shown the password of `login`."""
+    """Whether the caller has sent the correct password for `login`."""
     logged: bool = False
 
     def finish(self, result: AuditResult) -> None:
@@ -123,7 +123,8 @@ class AuditLog:
     ) -> None:
         """Write an audit line, unless it is a refusal beyond the rate limit.
 
-        `proven` says whether the caller has shown the password of `login`. This must be called in the event loop.
+        `proven` says whether the caller has sent the correct password for `login`. If not, a refusal counts against the
+        caller's address and not against that user. This method must be called in the event loop.
         """
         proven_login = login if proven else None
         if result != "refused" or self._count_refusal(proven_login, address):
@@ -176,10 +177,10 @@ def amend_audit_entry(
     changes: bool | None = None,
     address: str | None = None,
 ) -> None:
-    """Correct the audit entry of a request. Arguments that are None leave their part of the entry as it is.
+    """Correct the audit entry of a request. An argument that is None leaves its part of the entry unchanged.
 
-    With `changes=False`, the request is logged only if it is refused. `address` is the client's address, for a request
-    that another server has forwarded.
+    With `changes=False`, the request is logged only if it is refused. If another server has forwarded the request, pass
+    the original client's `address`.
     """
     if attempt := request.get(_ATTEMPT):
         attempt.action = action or attempt.action
@@ -195,7 +196,7 @@ def set_audit_user(request: web.Request, login: str, *, proven: bool = True) -> 
 
 
 def skip_audit(request: web.Request) -> None:
-    """Log nothing for a request that was forwarded, because the server that answered it has logged it."""
+    """Keep a request out of the log. This is for a request that was forwarded to another server, which logs it."""
     if attempt := request.get(_ATTEMPT):
         attempt.logged = True
 

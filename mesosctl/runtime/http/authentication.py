@@ -1,8 +1,8 @@
 """Authenticates the HTTP requests to a Mesos master or agent, and checks that the caller may use the route.
 
 As in Apache Mesos, each route belongs to a realm, such as `readonly` or `scheduler`, and the server's flags say which
-realms require authentication. A route that is neither public nor known to be read-only is in the realm `readwrite`, and
-the `rights` module reserves it for administrators.
+realms require authentication. Public routes have no realm. The default realm is `readwrite`, so a new route is
+protected. Only administrators may use such a route, unless the module `rights` allows more.
 
 A "login" is a user account. A `Permit` holds what one caller may do, according to the account's rights and the access
 control lists. Handlers get the caller's permit from `permit_of`, and the caller from `principal_of`.
@@ -59,7 +59,10 @@ _GET_ENDPOINTS_ACL_PATHS = frozenset(
 
 @dataclass(frozen=True)
 class Principal:
-    """An authenticated caller: a user with a `login`, or an executor with the `container_id` from its agent's token."""
+    """An authenticated caller, which is a user or an executor.
+
+    For a user, `login` is the account. For an executor, `container_id` is the executor's container.
+    """
 
     name: str
     container_id: str | None = None
@@ -88,7 +91,8 @@ def basic_header(credential: Credential) -> str:
 def access_of(path: str, program: str) -> Access | None:
     """Return the realm of a route, or None if the route is public.
 
-    `program` is "master" or "agent". `path` is without the optional prefix of that program's routes, such as `/master`.
+    `program` is "master" or "agent". `path` must not include the optional prefix of the program's routes: pass `/state`
+    for `/master/state`.
     """
     if path in PUBLIC[program]:
         return None
@@ -104,10 +108,10 @@ def _remove_legacy_suffix(path: str) -> str:
 
 
 class Authentication:
-    """The authentication of one master or agent.
+    """Authenticates and authorizes the requests to one master or agent.
 
-    `program` is "master" or "agent". Its routes exist both with and without `prefix`, such as `/master`. Only the
-    realms in `required` need authentication. `logins` holds the user accounts, and `tokens` checks the tokens of
+    `program` is "master" or "agent". The program's routes exist both with and without `prefix`, such as `/master`. Only
+    the realms in `required` need authentication. `logins` holds the user accounts, and `tokens` checks the tokens of
     executors.
     """
 
@@ -127,15 +131,18 @@ class Authentication:
         self._acls = acls
         self._tokens = tokens
         self.by_connection: Callable[[web.Request], Principal | None] = lambda request: None
-        """A function that recognizes an executor by its connection. It is asked if the request has no valid token."""
+        """A function that identifies an executor by its TCP connection. It is the fallback for a request without a
+        valid token.
+        """
         self.delegation_key: str | None = None
         """The key with which the master signs the requests that it forwards to this agent."""
 
     def middleware(self) -> Middleware:
         """Return the middleware that authenticates and authorizes each request.
 
-        It answers 401 if the route's realm needs credentials and the request has no valid ones, and 403 if the caller
-        may not use the route. Otherwise it stores the caller and their `Permit` in the request.
+        The middleware answers 401 if the route's realm needs credentials and the request lacks valid credentials. It
+        answers 403 if the caller may not use the route. Otherwise it stores the caller and the caller's `Permit` in the
+        request.
         """
 
         @web.middleware
@@ -159,14 +166,15 @@ class Authentication:
                     return self._make_challenge(request, path, access)
                 request[_PRINCIPAL] = caller
             if access and self.required:
-                # The request has passed, so the limits on unauthenticated connections no longer apply to it.
+                # A server that requires authentication for any realm limits its unauthenticated connections. This
+                # request has met the requirement of its own realm, if any, so its connection is freed from the limits.
                 lift_connection_limits(request)
 
             login = caller.login if caller else None
             permit = Permit(self._acls, caller.name if caller else None, login)
             request[_PERMIT] = permit
 
-            # The table of rights lists a route that only reads by its path, and any other as "METHOD path".
+            # `may_use` knows a read-only route by its path, and every other route as "METHOD path".
             only_reads = route.method in (hdrs.METH_ANY, hdrs.METH_GET, hdrs.METH_HEAD)
             route_name = _remove_legacy_suffix(path) if only_reads else f"{route.method} {path}"
             if login and not may_use(login, route_name):
@@ -197,7 +205,11 @@ class Authentication:
         return executor
 
     def _read_delegated_login(self, request: web.Request, header: str) -> LoginEntry | None:
-        """Return the user for whom the master forwards this request, or None without a valid delegation token."""
+        """Return the user on whose behalf the master has forwarded this request to an agent.
+
+        The master sends a signed "delegation" token instead of the user's password. Returns None unless the request has
+        a valid token of that kind.
+        """
         scheme, _, token = header.partition(" ")
         if scheme != delegation.SCHEME or self.delegation_key is None:
             return None
@@ -220,8 +232,10 @@ class Authentication:
 
     def _check_path(self, path: str, permit: Permit) -> None:
         """Raise Refusal (403) if the access control lists deny the caller this whole endpoint."""
-        path = "/metrics/snapshot" if path == "/metrics/prometheus" else path  # the same in another format
-        path = path.removesuffix(".json")  # an older name
+        # Both endpoints serve the same metrics, so the same rule applies.
+        path = "/metrics/snapshot" if path == "/metrics/prometheus" else path
+        # Endpoints also have former names, such as `/monitor/statistics.json`.
+        path = path.removesuffix(".json")
         if path in _GET_ENDPOINTS_ACL_PATHS:
             permit.require("get_endpoints", [path])
         elif path == "/flags":
@@ -239,10 +253,10 @@ def principal_of(request: web.Request) -> Principal | None:
 
 
 def check_basic(names: str | None, logins: Logins, realm: str) -> None:
-    """Check that HTTP basic authentication can work for a realm.
+    """Raise ValueError unless HTTP basic authentication can work for a realm.
 
-    `names` is the value of a flag that lists authenticators, separated by commas. Raises ValueError if it names
-    anything but `basic`, or if no credentials are configured.
+    `names` is the value of a flag that lists authenticators, separated by commas. Only `basic` may be listed, and some
+    credentials must be configured.
     """
     for name in (names or "basic").split(","):
         if name.strip() != "basic":

@@ -1,13 +1,13 @@
 """Protects the master, the agent and Marathon against cross-site request forgery and DNS rebinding.
 
-A browser sends requests for every page that its user opens, from inside the user's network and with the passwords that
-it remembers. A page of any site could therefore launch tasks, unless the servers check where a request comes from. Only
-requests from browsers are checked. Other programs are never refused.
+A browser sends requests on behalf of every page that its user opens. These requests come from inside the user's
+network, and carry the passwords that the browser remembers. A page of any site could therefore launch tasks, unless the
+servers check where a request comes from. Only requests from browsers are checked. Other programs are never refused.
 
 A request counts as a browser's if it has `Origin`, `Sec-Fetch-Site` or `Accept-Language`. Browsers add these headers by
-themselves, and a page can neither remove them nor forge the first two. `User-Agent` is not reliable: Firefox lets pages
-set it, and PowerShell calls itself Mozilla. Node.js also sends `Accept-Language`, but it can be told apart because it
-sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`.
+themselves. A page cannot remove them, and cannot forge the first two. Node.js also sends `Accept-Language`, but unlike
+a browser it sends `Sec-Fetch-Mode` without `Sec-Fetch-Site`. `User-Agent` is not used, because Firefox lets pages set
+it, and PowerShell calls itself Mozilla.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ log = logging.getLogger(__name__)
 SEC_FETCH_SITE = "Sec-Fetch-Site"
 SEC_FETCH_MODE = "Sec-Fetch-Mode"
 FORWARDED_HOST = "X-Forwarded-Host"
-"""The `Host` that a proxy received. A page of another site cannot send this header unless CORS allows it."""
+"""The header in which a proxy passes on the original `Host`.
+
+It can be trusted here, because a page of another site cannot send this header unless CORS allows that.
+"""
 ANY_ORIGIN = "*"
 _READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 _HEALTH_CHECK_PATHS = frozenset({"/ping", "/health", "/master/health", "/slave(1)/health"})
@@ -81,32 +84,32 @@ def is_browser(request: web.Request) -> bool:
 
 
 def _is_unsafe_read(request: web.Request) -> bool:
-    """Check whether a request is dangerous even as a GET, because it has an effect or any page can read its response.
+    """Check whether a request is dangerous even as a GET.
 
-    `/logging/toggle` changes the log level. The response to a `jsonp` request is a script, which a page of any site may
-    load.
+    There are two such cases. `/logging/toggle` changes the log level. And the response to a `jsonp` request is a
+    script, so a page of any site can load it and read the data.
     """
     return bool(request.query) and ("jsonp" in request.query or "/logging/toggle" in normalize_path(request.path))
 
 
 def _make_refusal(problem: str, host: str) -> Refusal:
-    """Return a 403 error that states `problem`, and tells the user how to allow `host` if it is their own."""
+    """Return a 403 error that states `problem`, and tells the user how to allow `host`."""
     remedy = f"If that is yours, add '{host}' to browser_hosts in the inventory and run `mesosctl bootstrap`"
     return Refusal(403, f"{problem} {remedy} (without mesosctl: to the file that --browser_hosts names).")
 
 
 class BrowserHosts:
-    """The hosts that browsers may use, from the file that `--browser_hosts` names.
+    """The hosts under which browsers reach the cluster, read from the file given by `--browser_hosts`.
 
-    The file has one name per line, with a port unless that is 80 or 443. It is read again when it changes, so that
-    adding a host to the cluster restarts nothing.
+    Each line of the file is `host` or `host:port`. The ports 80 and 443 are left out. The file is read again when it
+    changes, so that adding a host to the cluster restarts nothing.
     """
 
     def __init__(self, path: str | None) -> None:
         self._path = path
         self._checked_at = -_REREAD_SECONDS
         self._file_version: tuple[int, ...] | str | None = None
-        """The inode, time and size of the file when it was last read, or the error of that attempt."""
+        """The inode, time and size of the file when it was last read, or the error message if reading failed."""
         self._origins: frozenset[WebOrigin] = frozenset()
 
     def get_origins(self) -> frozenset[WebOrigin]:
@@ -158,8 +161,9 @@ class BrowserCheck:
     async def check(self, request: web.Request) -> None:
         """Raise Refusal (403) for a request that a page of another site may have sent.
 
-        A request passes if it comes from a trusted origin. Otherwise it must address this server by one of its real
-        names, and must either be harmless or come from one of the server's own pages.
+        A request passes if its `Origin` is one of the allowed origins or is listed in `--browser_hosts`. Any other
+        request must meet two conditions. It must address this server by one of the server's real names. And it must
+        either only read, or come from one of the server's own pages.
         """
         if normalize_path(request.path) in _HEALTH_CHECK_PATHS or not is_browser(request):
             return
@@ -186,8 +190,9 @@ class BrowserCheck:
     def _is_server_name(self, host: str, known_hosts: frozenset[WebOrigin]) -> bool:
         """Check whether `host` is a name under which browsers may use this server.
 
-        Any other name may be an attack by DNS rebinding: its owner first serves a page, and then points the name at
-        this server. IP addresses and names without a dot are safe, because nobody on the Internet owns them.
+        Any other name may be an attack by DNS rebinding. The attacker first serves a page under their own name, and
+        then points that name at this server. IP addresses and names without a dot are safe, because nobody on the
+        Internet owns them.
         """
         if "." not in host or host.endswith(".localhost") or host in self._own_names:
             return True
@@ -204,7 +209,7 @@ class BrowserCheck:
         if request.method in _READ_METHODS and not unsafe_read:
             return True
 
-        # Browsers send no Origin with a GET, and old ones send none with a form, so fall back to the Referer.
+        # Browsers send no Origin with a GET, and old browsers send none with a form, so fall back to the Referer.
         source = headers.get(hdrs.ORIGIN, headers.get(hdrs.REFERER))
         site = headers.get(SEC_FETCH_SITE)
         if source == _NULL_ORIGIN:
@@ -213,14 +218,15 @@ class BrowserCheck:
             # "none" means that the user, not a page, started the request, for example by typing its URL.
             if site in ("same-origin", "none"):
                 return True
-            # Without any of these headers nothing points to another site, but an unsafe GET could come from any page.
+            # If Sec-Fetch-Site is missing too, nothing suggests another site, and the request is accepted. An unsafe
+            # GET is still refused, because any page can send a GET without these headers.
             return site is None and not unsafe_read
         if site == "same-origin":
             # The browser vouches for the origin, even if a proxy has changed the Host header.
             return True
 
-        # The page must be on a known host, or on the host that the request is addressed to, directly or through a
-        # proxy.
+        # The page's host must be listed in `--browser_hosts`, or be the host that the request is addressed to. Behind a
+        # proxy, that host is in X-Forwarded-Host.
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
         return parse_web_origin(source) in {
             *known_hosts,
@@ -228,7 +234,7 @@ class BrowserCheck:
         }
 
     async def _look_up_own_name(self, request: web.Request) -> str:
-        """Return the DNS name of the local address at which the browser has reached this server, or "" if it has none.
+        """Look up the DNS name of the local address that the browser has connected to. Returns "" if there is no name.
 
         The result is cached for a minute.
         """

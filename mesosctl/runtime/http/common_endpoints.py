@@ -43,8 +43,8 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
     """
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        # Building a large result creates many objects and no garbage. The pause ends before any `await`, so that it
-        # does not apply to other requests.
+        # Building a large result creates many objects but no garbage, so collecting would only waste time. The
+        # collector is resumed before any `await`, so that other requests are not affected.
         with pause_garbage_collection():
             content = view(request)
             body_and_type = None if isawaitable(content) else as_json(request, content)
@@ -110,7 +110,7 @@ async def _handle_health(request: web.Request) -> web.StreamResponse:
 
 
 def _toggle_log_level(log_level: LogLevel, request: web.Request) -> web.Response:
-    """Respond with the current log level, or set it for a while if the query has `level` and `duration`."""
+    """Respond with the current log level, or change the level to the query's `level` for the query's `duration`."""
     level, duration = request.query.get("level"), request.query.get("duration")
     if level is None and duration is None:
         return text_response(200, f"{log_level.level}\n")

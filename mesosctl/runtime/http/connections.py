@@ -2,8 +2,10 @@
 
 A connection is "anonymous" until a request on it has passed authentication. On a server without authentication, it is
 anonymous until its first request is complete. Anonymous connections have a deadline, and their number is limited, both
-in total and per address. The server makes room by closing the oldest ones, and never by refusing a new one, so idle
-connections cannot keep out a client that authenticates promptly.
+in total and per client address.
+
+At a limit, the server closes the oldest anonymous connections. It never refuses a new connection. So idle connections
+cannot keep out a client that authenticates promptly.
 
 This module also implements `--owner_only`, which admits only local processes of the server's own user and of root.
 """
@@ -31,7 +33,7 @@ log = logging.getLogger(__name__)
 
 SWEEP_SECONDS = 1.0
 GRACE_SECONDS = 5.0
-"""How long a connection may stay anonymous even if there are too many.
+"""A connection younger than this is not closed merely because there are many anonymous connections.
 
 Without this grace period, the agents would be disconnected when they all connect to a new leading master at once.
 """
@@ -63,7 +65,7 @@ class ConnectionLimits:
 
 @dataclass(eq=False)
 class _AnonymousConnection:
-    """A connection that has not authenticated yet. Times are those of `time.monotonic()`."""
+    """A connection that has not authenticated yet. `opened` and `deadline` are values of `time.monotonic()`."""
 
     socket: socket.socket
     address: str
@@ -75,8 +77,10 @@ class _AnonymousConnection:
 
     @property
     def awaits_answer(self) -> bool:
-        """Whether the client is waiting for the server: it has sent its whole request, or has begun a RecordIO
-        stream.
+        """Whether the client has done its part, and is waiting for the server.
+
+        Normally the client must have sent its whole request. A request in RecordIO, Mesos' format for streams, may
+        never end, so its start is enough.
         """
         request = self.request
         return request is not None and (request.content.is_eof() or request.content_type == MediaType.RECORDIO)
@@ -89,7 +93,7 @@ def lift_connection_limits(request: web.Request) -> None:
 
 
 class Connections:
-    """Tracks the anonymous connections on all ports of a server, and closes those that exceed the limits."""
+    """Tracks the anonymous connections on all ports of a server, and closes them when they exceed the limits."""
 
     def __init__(
         self, limits: ConnectionLimits | None = None, *, needs_login: bool = False, checks_executors: bool = False
@@ -97,7 +101,8 @@ class Connections:
         """Start without connections.
 
         `needs_login` says whether the server requires authentication. `checks_executors` says whether the server
-        authenticates executors. If it does, `owner_only` admits executors whichever user they run as.
+        authenticates executors. On such a server, `owner_only` does not apply to executors, since they may run as any
+        user.
         """
         self.limits = limits or ConnectionLimits()
         self._needs_login = needs_login
@@ -105,7 +110,7 @@ class Connections:
         self._anonymous: dict[int, _AnonymousConnection] = {}
         """The anonymous connections by file descriptor, oldest first."""
         self._other_users_descriptors: set[int] = set()
-        """With `owner_only`, the file descriptors of connections that are neither this user's nor root's."""
+        """With `owner_only`, the file descriptors of connections whose client runs neither as this user nor as root."""
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._warned_at = -_WARNING_INTERVAL_SECONDS
 
@@ -116,8 +121,9 @@ class Connections:
         async def track_request(request: web.Request, handler: Handler) -> web.StreamResponse:
             if connection := self._anonymous.get(_get_descriptor(request.transport)):
                 connection.request = request
-                # The lambda must not refer to the request, which stores it. That reference cycle would keep the 256 kB
-                # buffer of a closed TLS connection until the next garbage collection, which is rare on a master.
+                # The request stores the lambda, so the lambda must not refer to the request. Such a reference cycle
+                # would keep the 256 kB buffer of a closed TLS connection alive until the next garbage collection. On a
+                # master, collections are rare.
                 transport = request.transport
                 request[_TRUST] = lambda: self.trust(transport)
             return await handler(request)
@@ -126,7 +132,7 @@ class Connections:
             if not self._needs_login:
                 self.trust(request.transport)
             elif connection := self._anonymous.get(_get_descriptor(request.transport)):
-                # The request did not authenticate, so the connection gets a new deadline for its next one.
+                # The request did not authenticate, so the connection gets a new deadline for its next request.
                 connection.request = None
                 connection.deadline = time.monotonic() + self.limits.seconds
 
@@ -150,9 +156,9 @@ class Connections:
         own_endpoint = connection.getsockname()[:2]
         peer_address, own_address = peer[0], own_endpoint[0]
 
-        # A closed connection may have had the same descriptor.
+        # The descriptor may still be listed for an earlier connection that was closed.
         self._anonymous.pop(descriptor, None)
-        # A connection to any loopback address comes from 127.0.0.1.
+        # Even a connection to another loopback address, such as 127.0.0.2, comes from 127.0.0.1.
         is_local = peer_address in (own_address, "127.0.0.1")
         self._anonymous[descriptor] = _AnonymousConnection(
             connection, peer_address, is_local, opened=now, deadline=now + self.limits.seconds
@@ -179,10 +185,11 @@ class Connections:
         self._anonymous.pop(_get_descriptor(transport), None)
 
     def make_room(self) -> bool:
-        """Close old anonymous connections if their total is at its limit, and return whether there is room for another.
+        """Return whether there is room for a new connection, after closing old anonymous connections if necessary.
 
-        The address with the most connections loses them first, if it exceeds its own limit. Otherwise only connections
-        that have had their grace period are closed. If this returns False, the caller has to wait.
+        Nothing is closed while the total is below its limit. If the address with the most connections exceeds the limit
+        per address, its oldest connections are closed. Otherwise the oldest connections of all addresses are closed,
+        but only after their grace period. If this returns False, the caller must wait and try again.
         """
         if len(self._anonymous) < self.limits.total:
             return True
@@ -203,13 +210,14 @@ class Connections:
 
     def _sweep(self) -> None:
         """Close the connections that exceed their address's limit or have passed their deadline. Runs every second."""
-        # The next sweep is scheduled first, so that a failure does not end the series.
+        # The next sweep is scheduled first, so that an exception below does not stop all later sweeps.
         loop = asyncio.get_running_loop()
         self._sweep_timer = loop.call_later(SWEEP_SECONDS, self._sweep) if self._anonymous else None
 
         now = time.monotonic()
         for connections in self._prune_and_group().values():
-            # Local connections are exempt, because all executors of an agent share its address.
+            # Local connections are exempt from the limit per address, because all executors of an agent connect from
+            # the same address.
             if not connections[0].is_local:
                 oldest_beyond_limit = connections[: -self.limits.per_address]
                 self._evict(_select_past_grace(oldest_beyond_limit))
@@ -238,7 +246,7 @@ class Connections:
     def _close(self, connection: _AnonymousConnection) -> None:
         del self._anonymous[connection.socket.fileno()]
         with suppress(OSError):
-            # The code that reads from the socket notices the shutdown, and closes it.
+            # The code that reads from the socket will notice the shutdown, and will close the socket.
             connection.socket.shutdown(socket.SHUT_RDWR)
 
 

@@ -1,4 +1,4 @@
-"""Reads the files with passwords and keys whose paths are given in flags of the master, the agent and Marathon.
+"""Reads files of passwords and keys. The master, the agent and Marathon get the paths of these files as flags.
 
 Credentials are in the formats of Apache Mesos: JSON, or lines of `principal secret`. Error messages never contain any
 of a file's content.
@@ -17,7 +17,7 @@ from mesosctl.runtime.protocol.codec import decode
 log = logging.getLogger(__name__)
 
 Secrets = Mapping[str, tuple[str, ...]]
-"""The valid secrets of each principal. There are several while a new one replaces an old one."""
+"""The valid secrets of each principal. A principal has several while its secret is being rotated."""
 
 
 def read_credentials(path: str) -> Secrets:

@@ -1,7 +1,7 @@
-"""Signed tokens with which the master forwards a user's request to an agent, without the user's password.
+"""Signed tokens that let the master forward a user's request to an agent, without the user's password.
 
-Root on an agent can read whatever is sent to that agent, so the password must not go there. Instead, each agent
-generates a key when it starts, and gives it to the master when it registers. The master uses the key to sign a token
+Root on an agent can read whatever is sent to that agent, so the password must not be sent. Instead, each agent
+generates a key at startup, and gives the key to the master during registration. The master uses the key to sign a token
 that names the user. The token is valid only on that agent, and only for a few minutes.
 """
 
@@ -18,7 +18,10 @@ from mesosctl.shared.logins import LoginEntry
 
 SCHEME = "Delegated"
 VALID_SECONDS = 300.0
-"""How long a token is valid. If the agent's clock is further ahead of the master's than this, no token works."""
+"""How long a token is valid.
+
+If an agent's clock runs more than this ahead of the master's clock, the agent sees every token as expired.
+"""
 
 
 class Delegation(msgspec.Struct, frozen=True):
@@ -45,7 +48,8 @@ def read_delegation(key: str, token: str) -> Delegation | None:
         return None
     try:
         delegation = msgspec.json.decode(urlsafe_b64decode(claims), type=Delegation)
-    # The signature is valid, so the token comes from a later release with another format.
+    # The signature is valid, so a token that cannot be decoded comes from a master of a later release, which uses
+    # another format.
     except (ValueError, msgspec.MsgspecError):
         return None
     return delegation if time.time() < delegation.expires else None

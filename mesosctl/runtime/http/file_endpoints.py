@@ -1,8 +1,8 @@
 """The HTTP endpoints `/files/browse`, `/files/read`, `/files/download` and `/files/debug` of masters and agents.
 
 Operators and the web UI use them to read logs and the files in sandboxes. This module parses the queries and formats
-the responses. `files.Files` resolves the paths, and checks them against the caller's permissions (`permit_of`). A
-`Refusal` becomes an HTTP error response.
+the responses. Clients ask for virtual paths. `Files` maps them to paths on the host, and checks the caller's
+permissions, which `permit_of` returns. A `Refusal` becomes an HTTP error response.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class _Download(web.FileResponse):
     """A response that sends a file which is already open, and then closes it."""
 
     def __init__(self, file: int, opened: ExitStack, headers: dict[str, str]) -> None:
-        """Prepare to send the file with the descriptor `file`. Leaving `opened` closes that descriptor."""
+        """Prepare to send the file with the descriptor `file`. `opened` is an exit stack that closes the descriptor."""
         super().__init__(Path(f"/proc/self/fd/{file}"), headers=headers)
         self._opened = opened
 

@@ -2,11 +2,13 @@
 
 The server "attaches" a file or directory of the host under a virtual path, and clients ask for virtual paths. A request
 is matched with the longest attached prefix of its path. The rest of the path must stay inside the attached directory
-after all symbolic links are resolved. Behaviour and messages are those of Apache Mesos (src/files/files.cpp).
+after all symbolic links are resolved. Behaviour and messages follow Apache Mesos (src/files/files.cpp).
 
-A `Permit` holds the caller's permissions; the default, `ANYTHING`, allows everything. A `Refusal` becomes an HTTP error
-response. Files and directories are opened with the `…_in_sandbox` helpers, which follow no symbolic links, because a
-task could replace a path with a link after it was checked.
+A task could replace a path with a symbolic link just after the path was checked. So files and directories are opened
+with the `…_in_sandbox` helpers, which follow no links.
+
+A `Permit` holds the caller's permissions. The default, `ANYTHING`, allows everything. A `Refusal` becomes an HTTP error
+response.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ _NOT_A_FILE_ERRNOS = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
 RequiredPermission = tuple[str, str | None]
-"""An action of the access control lists, and the object that it must be allowed on."""
+"""An action of the access control lists, such as `access_sandboxes`, and the action's object if it has one."""
 
 
 class ResolvedPath(NamedTuple):
@@ -54,11 +56,11 @@ class Files:
         needed: Callable[[str], RequiredPermission],
         app_at: Callable[[str], str | None] = lambda path: None,
     ) -> None:
-        """Create the service from three functions of the server.
+        """Create the service from three callbacks of the server.
 
-        `attached` returns the current mapping from virtual paths to paths on the host. `needed` returns the permission
-        that one of these virtual paths requires. `app_at` returns the Marathon app whose sandbox is attached at a
-        virtual path, if any.
+        `attached` returns the current mapping from virtual paths to paths on the host. The other two take an attached
+        virtual path. `needed` returns the permission that is required to read the path. `app_at` returns the id of the
+        Marathon app whose sandbox is attached there, or None.
         """
         self._get_attached = attached
         self._get_required_permission = needed
@@ -102,7 +104,8 @@ class Files:
         if os.path.isdir(resolved.path):
             raise Refusal(400, f"Cannot {purpose} a directory.\n")
 
-        # A log file is attached by itself, so it is opened relative to its directory.
+        # `open_in_sandbox` needs a directory to start from. If a single file is attached, such as a log, start from the
+        # file's directory.
         base = os.path.dirname(resolved.root) if resolved.path == resolved.root else resolved.root
         try:
             file = open_in_sandbox(base, os.path.relpath(resolved.path, base), os.O_RDONLY)
@@ -136,6 +139,7 @@ class Files:
             permit.require(action, [acl_object])
 
             suffix = requested.relative_to(virtual)
+            # There is nothing below an attached file, so the result is 404.
             if suffix.parts and not os.path.isdir(root):
                 break
             root = os.path.realpath(root)
@@ -161,8 +165,8 @@ class Files:
 def _list_entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
     """Yield the metadata of each entry of `directory`, whose virtual path is `path`.
 
-    A symbolic link is described by its target if that lies inside `root`. Otherwise it is listed as a link, because
-    even the size of its target might reveal something about a secret.
+    If a symbolic link points to something inside `root`, the target's metadata are shown. Any other link is listed as a
+    link, because even the size of its target might reveal something about a secret.
     """
     for name in sorted(os.listdir(directory)):
         display_name = os.fsencode(name).decode(errors="replace")  # names need not be valid text

@@ -1,12 +1,12 @@
 """Tells a person who sends plain HTTP to a server's TLS port to use HTTPS instead.
 
-The response is an error, and the request never reaches the server's routes. With a redirect or a password prompt, a
-script would succeed, and so would keep sending its password unencrypted.
+The response is an error, and the request never reaches the server's routes. It is deliberately not a redirect or a
+request for a password. A script would follow those and succeed, and would keep sending its password unencrypted.
 
-The cluster's own programs get no response, because a closed connection is what makes them switch to TLS (see
-`tls_choice`). An executor that was started before its cluster switched to TLS would take any error status for a
-rejection by its agent, and kill its task. Executors outlive upgrades, so the executors of every earlier release must
-also get no response.
+The cluster's own programs get no response at all. When their connection is closed, they try again with TLS (see the
+module `tls_choice`). An error status would do harm: an executor that was started before the cluster switched to TLS
+would conclude that its agent rejects it, and would kill its task. Executors keep running when mesosctl is upgraded, so
+this module must also recognize the executors of all earlier releases.
 """
 
 from __future__ import annotations
@@ -85,7 +85,8 @@ def _is_from_cluster_program(request: _Request) -> bool:
     if not user_agent or _CLUSTER_PROGRAM.search(user_agent):
         return True
 
-    # A Marathon that forwards a request to the leader keeps the client's User-Agent.
+    # A standby Marathon keeps the client's User-Agent when it forwards a request to the leader, but adds
+    # X-Marathon-Via. Only programs use the APIs for executors and schedulers.
     return "x-marathon-via" in request.headers or request.path.endswith(_FRAMEWORK_APIS)
 
 
@@ -116,9 +117,13 @@ def _build_answer(request: _Request) -> bytes:
 
 
 async def _discard_input(connection: socket.socket) -> None:
-    """Read the rest of the request. Closing a socket with unread data resets it, and the client may lose the answer."""
+    """Read and discard the rest of the request.
+
+    Closing a socket with unread data would reset the connection, and the client might lose the response.
+    """
     loop = asyncio.get_running_loop()
     remaining = MAX_DISCARDED_BYTES
     while remaining > 0 and (piece := await loop.sock_recv(connection, min(remaining, 2**16))):
         remaining -= len(piece)
-        await asyncio.sleep(0)  # `sock_recv` gives other connections no turn while data are waiting
+        # Let other connections run. `sock_recv` does not yield to the event loop while data are waiting.
+        await asyncio.sleep(0)

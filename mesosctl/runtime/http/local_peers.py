@@ -27,9 +27,12 @@ class LocalPeer(NamedTuple):
 
 
 def find_local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
-    """Return the socket that is bound to `peer` and connected to `own`, or None if no process on this host has it."""
-    # Maps each table to search to the prefix that addresses have in it. An IPv4 connection may also be in tcp6, because
-    # Java connects to IPv4 addresses with IPv6 sockets.
+    """Return the client's socket of a connection, or None if no process on this host owns that socket.
+
+    `peer` is the client's address and port, and `own` is the server's.
+    """
+    # The tables to search, each with the prefix that it puts before the addresses. An IPv4 connection may also be in
+    # tcp6, as ::ffff:a.b.c.d, because Java connects to IPv4 addresses with IPv6 sockets.
     is_ipv6 = ":" in peer[0]
     tables = {"tcp6": ""} if is_ipv6 else {"tcp": "", "tcp6": "::ffff:"}
 
@@ -40,7 +43,8 @@ def find_local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
             if position >= 0:
                 line_start = text.rfind("\n", 0, position) + 1
                 columns = text[line_start:].split(maxsplit=_INODE + 1)
-                # A socket that its process has closed has no inode, and is listed as root's. It must not count as root.
+                # Once a process has closed its socket, the kernel lists the socket with inode 0 and uid 0. That client
+                # must not be mistaken for root.
                 if columns[_INODE] == "0":
                     return None
                 return LocalPeer(int(columns[_UID]), int(columns[_INODE]))

@@ -1,9 +1,10 @@
 """Checks the user name and password of HTTP basic authentication (RFC 7617) for the master, the agent and Marathon.
 
-A "login" is a user account: a name, a kind that determines its rights, and password hashes. A hash is "slow" if it has
-many rounds, so that checking it takes noticeable time. Logins come from the file of `--logins`, which is read again
-when it changes, and from the older flags with clear-text passwords. When a login is revoked, its open connections are
-closed.
+A "login" is a user account. It has a name, password hashes, and a kind such as `admin` that determines its rights.
+Logins come from the file given by `--logins`, which is read again when it changes. They also come from Mesos' and
+Marathon's own flags for clear-text passwords. When a login is revoked, its open connections are closed.
+
+A hash is called "slow" if it has so many rounds that checking it takes noticeable time.
 """
 
 from __future__ import annotations
@@ -29,11 +30,11 @@ from mesosctl.shared.logins import LoginEntry, is_slow, parse_logins, verify_pas
 log = logging.getLogger(__name__)
 
 WATCH_SECONDS = 1.0
-"""How often the file is checked, and so the longest time that a revoked login's connections stay open."""
+"""How often the file of logins is checked. The connections of a revoked login stay open for at most this long."""
 _MAX_CACHED_RESULTS = 4096
 """How many results of slow password hashes are cached."""
 _CLEAR_TEXT = ""
-"""Stands for "the hash that the password matched" if the password matched a clear-text one, which has no hash."""
+"""A placeholder for `matched_hash` when the password was compared with a clear-text password, and not with a hash."""
 _LOGIN = web.RequestKey("login", LoginEntry)
 
 
@@ -50,11 +51,14 @@ def set_login(request: web.Request, login: LoginEntry) -> None:
 
 
 class Logins:
-    """The user accounts of one server. Creating it raises ValueError if the file at `path` is missing or damaged.
+    """The user accounts of one server.
 
-    The file is read again when it changes. `passwords` has the clear-text passwords of `--credentials` or
-    `--http_credentials`, by user name. These users are administrators, unless the file also lists them, with another
-    kind. A user who is later removed from the file is revoked, and does not become an administrator again.
+    `path` is the file of logins, which is read again when it changes. The constructor raises ValueError if the file is
+    missing or damaged.
+
+    `passwords` has the clear-text passwords of `--credentials` or `--http_credentials`, by user name. These users are
+    administrators by default. If the file also lists such a user, the kind in the file applies instead. If that user is
+    later removed from the file, the user is revoked, and does not become an administrator again.
     """
 
     def __init__(self, path: str | None, passwords: Secrets | None = None) -> None:
@@ -67,17 +71,19 @@ class Logins:
         self._from_file: dict[str, LoginEntry] = {}
         """The logins in the file, by name."""
         self._file_version: tuple[int, ...] | int | None = None
-        """The inode, times and size of the file when it was last read, or the errno of that attempt."""
+        """The inode, times and size of the file when it was last read, or the errno if reading failed."""
 
         self._cache_hmac_key = os.urandom(32)
         self._cached_results: dict[bytes, bool] = {}
-        """Whether a password matches a slow hash, by an HMAC of both, so that no password is kept in memory."""
+        """Whether a password matches a slow hash. The key is an HMAC of hash and password, so that no password is kept
+        in memory.
+        """
         self._hasher = ThreadPoolExecutor(1, "passwords")
         self._hashing_locks: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
-        """A lock for each client address, so that an address has at most one hash computed at a time."""
+        """A lock for each client address, so that each address can request only one slow hash at a time."""
 
         self._connections: dict[asyncio.BaseTransport, tuple[LoginEntry, str]] = {}
-        """The login of each connection's latest request, and the hash that its password matched."""
+        """For each connection, the login of its latest request, and the hash that the request's password matched."""
         self._watch_timer: asyncio.TimerHandle | None = None
 
         if problem := self._reload_if_changed():
@@ -92,8 +98,8 @@ class Logins:
     async def authenticate(self, request: web.Request) -> LoginEntry | None:
         """Return the login whose name and password a request carries, or None if they are not valid.
 
-        On success, `login_of` returns the login from then on. The request's connection will be closed as soon as that
-        password is revoked or the login's rights change.
+        After a success, `login_of(request)` returns the login too. The request's connection will be closed as soon as
+        that password is revoked or the login's rights change.
         """
         name, password = _parse_basic_header(request.headers.get(hdrs.AUTHORIZATION, ""))
         if (login := self.get(name)) is None:
@@ -126,10 +132,10 @@ class Logins:
                 )
 
     async def _find_matching_hash(self, login: LoginEntry, password: str, address: str) -> str | None:
-        """Return the hash of `login` that `password` matches, `_CLEAR_TEXT` for a clear-text password, or None.
+        """Return which of the login's hashes matches `password`, or None if the password is wrong.
 
-        Cheap checks come first: clear-text passwords, fast hashes and cached results. Only then are slow hashes
-        computed, in a thread.
+        The result is `_CLEAR_TEXT` if a clear-text password matches. Cheap checks come first: clear-text passwords,
+        fast hashes and cached results. Only then are slow hashes computed, in a thread.
         """
         password_bytes = password.encode(errors="surrogateescape")
         if any(hmac.compare_digest(password_bytes, secret.encode()) for secret in self.passwords.get(login.name, ())):
@@ -145,7 +151,8 @@ class Logins:
                 return hashed
 
         for hashed, cache_key in cache_keys.items():
-            # Client addresses take turns, so a client that guesses passwords delays the others by one hash at most.
+            # One thread computes all slow hashes, and the lock lets each address queue only one hash at a time. So a
+            # client that guesses passwords delays other clients by one hash at most.
             async with self._hashing_locks.setdefault(address, asyncio.Lock()):
                 if cache_key not in self._cached_results:
                     loop = asyncio.get_running_loop()
@@ -175,13 +182,13 @@ class Logins:
 
     def _close_revoked_connections(self) -> None:
         """Close the connections whose login was revoked or changed. This runs every second."""
-        # The next check is scheduled first, so that a failure does not end the series.
+        # The next check is scheduled first, so that an exception below does not stop all later checks.
         loop = asyncio.get_running_loop()
         self._watch_timer = (
             loop.call_later(WATCH_SECONDS, self._close_revoked_connections) if self._connections else None
         )
 
-        # `get` is called only for its side effect: it reads the file again if it has changed, and logs a failure.
+        # `get` is called only for its side effects: it reloads the file after a change, and logs any failure.
         self.get("")
         for connection, (login, matched_hash) in [*self._connections.items()]:
             if not connection.is_closing() and not self._is_current(login, matched_hash):

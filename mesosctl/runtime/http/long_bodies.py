@@ -25,7 +25,7 @@ def length(parts: Parts) -> int:
 
 
 def join_into_blocks(parts: Parts) -> Iterator[bytes]:
-    """Yield the same bytes joined into blocks of about 128 KiB, which suit a socket better than many small parts."""
+    """Yield the parts' bytes in blocks of about 128 KiB. A socket handles such blocks better than many small parts."""
     pending: list[bytes] = []
     size = 0
     for part in parts:
