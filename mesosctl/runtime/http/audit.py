@@ -84,14 +84,14 @@ class AuditLog:
 
         @web.middleware
         async def audit(request: web.Request, handler: Handler) -> web.StreamResponse:
-            attempt = _Attempt(
+            entry = _Attempt(
                 audit=self,
                 address=request.remote,
                 action=request.method,
                 target=request.path,
                 changes=request.method not in _READ_METHODS,
             )
-            request[_ATTEMPT] = attempt
+            request[_ATTEMPT] = entry
 
             status = 500
             try:
@@ -103,11 +103,11 @@ class AuditLog:
                 raise
             finally:
                 if status in (401, 403):
-                    attempt.finish("refused")
+                    entry.finish("refused")
                 elif status < 300:
-                    attempt.finish("done")
+                    entry.finish("done")
                 elif status >= 400 and request.match_info.http_exception is None:  # A route has matched.
-                    attempt.finish("failed")
+                    entry.finish("failed")
 
         return audit
 
@@ -182,26 +182,26 @@ def amend_audit_entry(
     With `changes=False`, the request is logged only if it is refused. If another server has forwarded the request, pass
     the original client's `address`.
     """
-    if attempt := request.get(_ATTEMPT):
-        attempt.action = action or attempt.action
-        attempt.target = attempt.target if target is None else target
-        attempt.changes = attempt.changes if changes is None else changes
-        attempt.address = address or attempt.address
+    if entry := request.get(_ATTEMPT):
+        entry.action = action or entry.action
+        entry.target = entry.target if target is None else target
+        entry.changes = entry.changes if changes is None else changes
+        entry.address = address or entry.address
 
 
 def set_audit_user(request: web.Request, login: str, *, proven: bool = True) -> None:
     """Record the caller's user name in the audit entry. `proven` is false until the password has been checked."""
-    if attempt := request.get(_ATTEMPT):
-        attempt.login, attempt.proven = login, proven
+    if entry := request.get(_ATTEMPT):
+        entry.login, entry.proven = login, proven
 
 
 def skip_audit(request: web.Request) -> None:
     """Keep a request out of the log. This is for a request that was forwarded to another server, which logs it."""
-    if attempt := request.get(_ATTEMPT):
-        attempt.logged = True
+    if entry := request.get(_ATTEMPT):
+        entry.logged = True
 
 
 def log_now(request: web.Request, result: AuditResult = "done") -> None:
     """Log a request now, without waiting for its handler to return. A handler that streams its response needs this."""
-    if attempt := request.get(_ATTEMPT):
-        attempt.finish(result)
+    if entry := request.get(_ATTEMPT):
+        entry.finish(result)

@@ -153,19 +153,19 @@ class Authentication:
                 return await handler(request)
 
             path = route.resource.canonical.removeprefix(self._prefix)
-            access = access_of(path, self._program)
-            if access is not Access.WRITE:
+            realm = access_of(path, self._program)
+            if realm is not Access.WRITE:
                 # Only routes of the realm `readwrite` are audited as changes. The others are public, or only read, or
                 # serve the cluster's own schedulers, executors and agents.
                 amend_audit_entry(request, changes=False)
 
             caller = None
-            if access and access in self.required:
-                caller = await self._identify_caller(request, path, access)
+            if realm and realm in self.required:
+                caller = await self._identify_caller(request, path, realm)
                 if caller is None:
-                    return self._make_challenge(request, path, access)
+                    return self._make_challenge(request, path, realm)
                 request[_PRINCIPAL] = caller
-            if access and self.required:
+            if realm and self.required:
                 # A server that requires authentication for any realm limits its unauthenticated connections. This
                 # request has met the requirement of its own realm, if any, so its connection is freed from the limits.
                 lift_connection_limits(request)
@@ -184,10 +184,10 @@ class Authentication:
 
         return authenticate
 
-    async def _identify_caller(self, request: web.Request, path: str, access: Access) -> Principal | None:
+    async def _identify_caller(self, request: web.Request, path: str, realm: Access) -> Principal | None:
         """Return the user or executor that sent a request, or None if it has no valid credentials."""
         header = request.headers.get(hdrs.AUTHORIZATION, "")
-        if access is not Access.EXECUTOR:
+        if realm is not Access.EXECUTOR:
             login = self._read_delegated_login(request, header) or await self._logins.authenticate(request)
             if login:
                 return Principal(login.name, login=login)
@@ -220,14 +220,14 @@ class Authentication:
         set_login(request, delegated.login)
         return delegated.login
 
-    def _make_challenge(self, request: web.Request, path: str, access: Access) -> web.Response:
+    def _make_challenge(self, request: web.Request, path: str, realm: Access) -> web.Response:
         """Return the 401 response, which lists the authentication schemes that the route accepts."""
-        if access is Access.SCHEDULER:
+        if realm is Access.SCHEDULER:
             log.warning("Refusing a framework at %s: it has no valid credential", request.remote)
-        schemes = [] if access is Access.EXECUTOR else ["Basic"]
+        schemes = [] if realm is Access.EXECUTOR else ["Basic"]
         if self._tokens and path in _EXECUTOR_PATHS:
             schemes.append(self._tokens.scheme)
-        challenge = ", ".join(f'{scheme} realm="mesos-{self._program}-{access.value}"' for scheme in schemes)
+        challenge = ", ".join(f'{scheme} realm="mesos-{self._program}-{realm.value}"' for scheme in schemes)
         return text_response(401, "401 Unauthorized.", {hdrs.WWW_AUTHENTICATE: challenge})
 
     def _check_path(self, path: str, permit: Permit) -> None:
