@@ -28,12 +28,14 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class PackageFacts:
-    """How installing the missing packages would affect other packages. `operations.package_removals` gathers it."""
+    """How installing the missing packages would affect other packages. These facts are gathered only on demand."""
 
     removed: tuple[str, ...] = ()
     """Installed packages that would be removed."""
     removed_for: tuple[str, ...] = ()
-    """The packages to be installed that conflict with or replace those in `removed`."""
+    """The packages to be installed that cause those removals, because they conflict with or replace an installed
+    one.
+    """
     upgraded: tuple[str, ...] = ()
     """Installed packages that would get a newer version."""
     unforeseen: tuple[str, ...] = ()
@@ -60,7 +62,11 @@ class Mount:
 
 @frozen(kw_only=True)
 class Facts:
-    """The facts of one host. The fields that `extras.Extra` lists are gathered only on demand."""
+    """The facts of one host.
+
+    Some fields are costly, and are gathered only on demand. `extras.py` lists them. Using such a field when it has not
+    been gathered raises an error.
+    """
 
     os_id: str
     """ID of os-release: debian, ubuntu, rocky…"""
@@ -72,12 +78,12 @@ class Facts:
     package_manager: str
     """`apt`, `dnf`, `yum`, or ""."""
     init: str
-    """`systemd`, or `script` if systemd is not the init."""
+    """`systemd`, or `script` if the host has another init system."""
     architecture: str = "x86_64"
     kernel: str = ""
     hostname: str = ""
     selinux: str = "absent"
-    """`absent`, `disabled`, `permissive` or `enforcing`, as the kernel has it now."""
+    """The current SELinux mode: `absent`, `disabled`, `permissive` or `enforcing`."""
     selinux_config: str = ""
     """SELINUX= of /etc/selinux/config, "" without such a file."""
     cpus: int = 1
@@ -85,13 +91,13 @@ class Facts:
     disk_free_mb: Mapping[str, int] = field(default_factory=dict)
     """Free space at /, /var and /usr."""
     mounts: Mapping[str, Mount] = field(default_factory=dict)
-    """The file systems of the directories that mesosctl and the services write to, by directory."""
+    """For each directory that mesosctl or the services write to, the file system that holds it."""
     sudo_logs_input: bool = False
     """Whether sudo logs the standard input of the commands that it runs for the SSH user."""
     clock: float = 0.0
-    """The host's clock is at least this many seconds ahead of the clock of the machine that runs mesosctl."""
+    """The least number of seconds by which the host's clock is ahead of the machine that runs mesosctl."""
     clock_uncertainty: float = 0.0
-    """The seconds by which the clock may be further ahead. This is the time that the host took to answer."""
+    """By how many more seconds than `clock` the host's clock may be ahead. This is how long the host took to answer."""
     load_per_cpu: float = 0.0
     """The load average of the last minute, divided by the number of processors. Only `mesosctl check` gathers it."""
     time_synchronised: bool | None = None
@@ -101,7 +107,7 @@ class Facts:
     offered_python: str = ""
     """The Python package to install from an offline bundle, if the operating system has several to choose from."""
     missing_programs: frozenset[str] = frozenset()
-    """The programs in `tasks.packages.tools.PROGRAMS` that are not installed."""
+    """The helper programs that mesosctl needs (`tasks.packages.tools.PROGRAMS`) and that are not installed."""
     needrestart: bool = False
     """Whether needrestart is installed, which restarts services after their libraries were upgraded."""
     hardening: frozenset[str] = frozenset()
@@ -111,6 +117,7 @@ class Facts:
     java: str = ""
     """Version of the java on PATH, "" when there is none."""
     docker: str = ""
+    """Version of the `docker` command, "" when there is none."""
     cgroup: str = ""
     """`v1`, `v2`, `hybrid` or ""."""
     memory_cgroup: bool = True
@@ -123,8 +130,9 @@ class Facts:
     """The login group of each user. For a user who is not listed, the group has the user's name."""
     listeners: tuple[ListeningPort, ...] = ()
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The addresses to which this host resolves the names of the cluster's hosts. Empty for a name that does not
-    resolve.
+    """For the name of each host in the cluster, the addresses to which this host resolves the name.
+
+    The tuple is empty if the name does not resolve.
     """
     port_probes: Mapping[tuple[str, int], str] = field(default_factory=dict)
     """The result of connecting to each (address, port) on other hosts.
@@ -132,7 +140,7 @@ class Facts:
     It is `open`, `refused`, `silent` (no answer in time) or `unreachable`.
     """
     sources: Mapping[str, str] = field(default_factory=dict)
-    """The download error for the address of each package source, or "" if the download worked."""
+    """By the URL of each package source, the error of a test download, or "" if the download worked."""
     unoffered_packages: tuple[str, ...] = ()
     """The needed packages that none of the host's repositories has.
 
@@ -143,27 +151,28 @@ class Facts:
     certificates: tuple[Expiry, ...] = ()
     """The expiry times of the certificates that mesosctl has installed on the host."""
     replaced_python: str = ""
-    """The Python interpreter of mesosctl's own Mesos, if that is installed and the interpreter no longer works."""
+    """The Python interpreter for which mesosctl's own Mesos was installed, if that interpreter no longer works."""
     cloud_init_hosts: bool = False
     """Whether cloud-init rewrites /etc/hosts at every boot."""
     container: bool = False
     """Whether the host is a container, and so uses the clock of the machine that it runs on."""
     lock: str = ""
-    """The lock that a run of mesosctl holds or has left behind, as `RUN MACHINE EXPIRY PID OWNER` (see
-    resources/lock.sh).
+    """The host's lock, if a run of mesosctl holds it or has left it behind.
+
+    The format is `RUN MACHINE EXPIRY PID OWNER` (see resources/lock.sh).
     """
     docker_unit_files: tuple[str, ...] = ()
-    """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
+    """The environment files of docker.service that set a proxy. Only /etc/sysconfig/docker is ever listed."""
     files: Mapping[str, str] = field(default_factory=dict)
-    """The current content of the files into which mesosctl merges its settings, such as Maven's settings.xml."""
+    """By path, the content of the files into which mesosctl merges its settings, such as Maven's settings.xml."""
     installed_packages: frozenset[str] = frozenset()
     """Names of OS packages that are known to be installed. Empty until mesosctl has enabled a service on the host."""
     uploads: frozenset[str] = frozenset()
-    """SHA-256 of the archives that are on the host already."""
+    """The SHA-256 of each archive that mesosctl has already uploaded to the host."""
     releases: frozenset[tuple[str, str]] = frozenset()
-    """Path and SHA-256 of the archives that are unpacked already."""
+    """The path and the SHA-256 of each archive that mesosctl has already unpacked on the host."""
     upgrading: bool = False
-    """Whether an upgrade has begun, and has not reached all hosts yet."""
+    """Whether `mesosctl upgrade` has begun, and has not reached all hosts yet."""
     can_roll_back: bool = False
     """Whether the host still has the version from before an upgrade."""
     enabled: frozenset[str] = frozenset()
@@ -177,16 +186,17 @@ class Facts:
     offline: bool = False
     """Whether the host was installed from an offline bundle, because it reaches no package source."""
     disks: Mapping[str, DiskFacts] = field(default_factory=dict)
-    """The declared data disks of an agent, and its work_dir, by path."""
+    """By path, the data disks that the inventory declares for an agent, and the agent's work_dir."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
     firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
     occupants: tuple[Occupant, ...] = ()
-    """The files, directories and listeners of other programs that are in the way of `bootstrap`."""
+    """The files, directories and listening processes of other programs that would obstruct an installation."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
     """The results of test requests through the inventory's HTTP proxy."""
     root_login: RootLogin = field(default_factory=RootLogin)
+    """sshd's settings for a login as root."""
     proxy_files: ProxyFiles = field(default_factory=ProxyFiles)
     """The proxy settings that are in the host's files now."""
     ssh: SshFacts = field(default_factory=SshFacts)

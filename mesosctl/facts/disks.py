@@ -22,7 +22,10 @@ class DiskFacts:
     is_mounted: bool = False
     """Whether the directory is a mount point."""
     foreign: tuple[str, ...] = ()
-    """The names of the first few files on a disk of the type `mount`, if the agent has not used that disk before."""
+    """The names of the first few files that someone else has put on the disk.
+
+    They are listed only for a disk of the type `mount` that the agent has not used before.
+    """
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -37,7 +40,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def read(answer: PrintedValues) -> Mapping[str, DiskFacts]:
-    """Return the facts of each disk and of the agent's work_dir, by path. It is empty if the agent has no disks."""
+    """Return the facts of each disk and of the agent's work_dir, by path, or {} if the agent has no data disks."""
     disks = {}
     for line in answer.all("disk_size"):
         blocks, block_size, path = line.split(" ", 2)

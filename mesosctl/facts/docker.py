@@ -45,29 +45,38 @@ class DockerFacts:
     running: bool = False
     """Whether the daemon's process exists."""
     restarting: bool = False
-    """Whether an earlier run of mesosctl restarted the daemon, and did not see it come up."""
+    """Whether an earlier run of mesosctl began to restart the daemon, and did not get to confirm that it came up."""
     version: str = ""
     """Version of the running daemon, "" if it does not respond."""
     live_restore: bool | None = None
-    """Whether containers survive a restart of the daemon. None if the daemon does not respond."""
+    """Whether Docker's option live-restore is on, so that containers survive a restart of the daemon.
+
+    It is None if the daemon does not respond.
+    """
     has_own_live_restore: bool = False
-    """Whether mesosctl has turned on live-restore in daemon.json for good, and not just for one restart."""
+    """Whether mesosctl has turned on live-restore in daemon.json permanently.
+
+    This is False if mesosctl has only turned it on for the duration of one restart.
+    """
     swarm: bool = False
     """Whether the daemon is a member of a swarm, which rules out live-restore."""
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """The content of the `config` file, or None if it does not exist.
+    """The content of the `config` file, or None if the file does not exist.
 
-    It is also None if mesosctl has no reason to edit the file: live-restore is already on, and mesosctl manages no
-    registry mirrors.
+    The file is only read if mesosctl may have to edit it. So the value is also None if live-restore is already on and
+    mesosctl manages no registry mirrors.
     """
     own_mirrors: tuple[str, ...] | None = None
     """The registry mirrors that mesosctl has added to the `config` file; None if it has no record of any."""
     has_mirror_flag: bool = False
     """Whether the daemon has `--registry-mirror` on its command line."""
     containers: tuple[str, ...] = ()
-    """The running containers, by the id of their Mesos task or by name; empty if live-restore is already on."""
+    """The running containers, which a restart of the daemon would stop. Empty if live-restore is on.
+
+    Each container is listed by the id of its Mesos task, or else by its name.
+    """
     sources: tuple[AptSource, ...] = ()
     """The apt sources that point to Docker's repository, except the one that mesosctl has written."""
     uses_centos_8_folder: bool = False

@@ -1,7 +1,8 @@
 """Lists the facts about a host that are expensive to gather, and so are gathered only on request.
 
-A command or check declares which `Extra` groups it needs. The fields of the other groups hold a `NotGathered`, which
-raises an error when it is used. That way, a fact that nobody has gathered is never mistaken for an empty one.
+These facts come in groups (`Extra`), and each command declares which groups it needs. The fields of the other groups
+hold a `NotGathered` placeholder, which raises an error when it is used. That way, a fact that nobody has gathered is
+never mistaken for an empty value.
 """
 
 from __future__ import annotations
@@ -24,12 +25,14 @@ class Extra(Enum):
         *("listeners", "names", "port_probes", "cloud_init_hosts", "cgroup", "memory_cgroup", "clusterd"),
         "root_login",
     )
-    """The facts of the preflight check (`mesosctl check`) that can also explain a fault of a running cluster."""
+    """Facts that `mesosctl check` examines before an installation, and that can also explain a running cluster's
+    fault.
+    """
     PREREQUISITES = (
         *("cpus", "memory_mb", "disk_free_mb", "mounts", "container", "hardening", "java", "docker", "sources"),
         *("unoffered_packages", "time_synchronised", "time_service", "sudo_logs_input", "certificates", "lock"),
     )
-    """The remaining facts of the preflight check, which only show whether a host is fit for an installation."""
+    """The other facts of `mesosctl check`. They only show whether a host is fit for an installation."""
 
     def is_in(self, facts: Facts) -> bool:
         """Return whether this group has been gathered in `facts`."""

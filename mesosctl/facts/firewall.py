@@ -14,16 +14,17 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
-"""The "stores" in which rules are kept: firewalld's runtime and permanent configurations, and ufw's only one."""
+"""The "stores" in which rules are kept. firewalld has a runtime and a permanent configuration, and ufw has just one."""
 ANY_IPV4, ANY_IPV6 = "0.0.0.0/0", "::/0"
 
 _RICH_RULE = re.compile(r'rule family="ipv[46]" source address="([^"]+)" port port="([\d-]+)" protocol="tcp" accept')
 
 
 class FirewallRule(NamedTuple):
-    """A rule that admits TCP connections.
+    """A firewall rule for incoming TCP connections. It admits them, unless it is listed in `FirewallFacts.denied`.
 
-    The host keeps a list of the rules that mesosctl has added. Each line there has these fields, separated by spaces.
+    mesosctl records the rules that it has added in a file on the host. Each line of that file has the fields of this
+    class, separated by spaces.
     """
 
     store: str
@@ -61,15 +62,16 @@ class FirewallFacts:
     present: frozenset[FirewallRule] = frozenset()
     """All rules in the active firewalls that can be expressed as a `FirewallRule`, whoever has added them."""
     denied: frozenset[FirewallRule] = frozenset()
-    """The rules in `present` for which ufw denies or rejects connections, instead of admitting them.
+    """The rules in `present` that make ufw deny or reject connections, instead of admitting them.
 
-    If mesosctl added a rule for the same ports and source, ufw would replace the operator's rule with it.
+    ufw keeps only one rule for the same ports and source. If mesosctl added an allowing rule, the operator's denial
+    would be lost.
     """
     zones: tuple[Zone, ...] = ()
     """Empty unless firewalld runs."""
     default_zone: str = "public"
     service_ports: tuple[tuple[str, str], ...] = ()
-    """Pairs of a zone's service and one of its TCP ports or ranges. Collected only for `mesosctl check`."""
+    """A pair (service, TCP port or range) for each port of the zones' services. Collected only for `mesosctl check`."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
     firewalld_error: str = ""

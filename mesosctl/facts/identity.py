@@ -1,7 +1,7 @@
-"""Facts that show which cluster a host belongs to: its recorded name and servers, and the CAs that it trusts.
+"""Facts that show which cluster a host belongs to: the cluster's name and servers, and the CAs that the host trusts.
 
-Safety checks use them to notice when an inventory lists a host of another cluster. `facts/identity.sh` and
-`facts/authorities.sh` collect them on the host, and `read` parses their output.
+Safety checks use these facts to notice when an inventory lists a host of another cluster. `facts/identity.sh` and
+`facts/authorities.sh` collect them on the host, and `read` parses the output of those scripts.
 """
 
 from __future__ import annotations
@@ -16,38 +16,41 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ClusterRecord:
-    """What mesosctl has stored on every host about the cluster that it belongs to.
+    """What mesosctl has stored on every host about the host's cluster.
 
-    This is an excerpt of the full cluster record, which only the servers (ZooKeeper, masters and Marathon) keep.
+    This is an excerpt of the full cluster record, a file that lists all hosts. Only the hosts that run ZooKeeper, a
+    master or Marathon keep the full record.
     """
 
     id: str = ""
-    """The cluster's id. It is "" if an earlier release of mesosctl wrote this host's excerpt."""
+    """The cluster's id, or "" if the excerpt was written by a version of mesosctl that stored no id."""
     name: str
     servers: tuple[str, ...]
     """The addresses of the ZooKeeper servers and masters."""
     addresses: tuple[str, ...]
     """Every address that the host itself has had in this cluster."""
     zookeeper: ZooKeeperIds = ZooKeeperIds()
-    """The ids of the current and the retired ZooKeeper servers. Only servers store them."""
+    """The ids of the current and the retired ZooKeeper servers. Only hosts with the full record store them."""
     edition: int = 1
-    """Which edition (version) of the inventory's default values the cluster uses.
+    """The version number of the default values that the cluster uses for settings which the inventory leaves out.
 
-    The full record has it too. But an Ansible role on an agent cannot see the full record, and an earlier release of
-    mesosctl may rewrite that record.
+    The full record has this number too. It is repeated here for two reasons: an Ansible role on an agent cannot read
+    the full record, and an older mesosctl may rewrite the full record without the number.
     """
 
 
 @frozen(kw_only=True)
 class IdentityFacts:
+    """What a host knows about the cluster that it belongs to."""
+
     record: ClusterRecord | None = None
-    """None on a new host, and on a host that an earlier release of mesosctl has set up without such a record."""
+    """None on a new host, and on a host that was set up by a version of mesosctl that stored no such record."""
     followed: tuple[str, ...] = ()
     """The addresses at which the host's agent and Marathon look for the leading master."""
     agents: tuple[str, ...] = ()
     """On a master, the addresses of all agents."""
     authorities: tuple[Authority, ...] = ()
-    """The certificate authorities made by mesosctl that the host trusts. The one in use comes first."""
+    """The certificate authorities that mesosctl has made and the host trusts. The current authority comes first."""
 
 
 def read(answer: PrintedValues) -> IdentityFacts:

@@ -1,11 +1,12 @@
 """Facts about the Mesos master, Mesos agent and Marathon on a host: their current configuration and data.
 
-Safety checks compare them with the inventory, to refuse changes that would lose tasks or data. `facts/mesos.sh`
-collects them. It finds the configuration through the services' start scripts, because the inventory may declare another
-installation prefix by now. `variables` supplies that script's input, and `read` parses its output.
+Safety checks compare these facts with the inventory, to refuse changes that would lose tasks or data. The script
+`facts/mesos.sh` collects the facts. `variables` supplies the script's input, and `read` parses its output. The script
+finds the configuration through the services' start scripts. It cannot rely on the installation prefix in the inventory,
+which may have been changed since the installation.
 
-A "runtime" is an implementation of Mesos: either `apache`, or `bundled`, the one that comes with mesosctl. "Declared"
-means set in the inventory.
+A "runtime" is an implementation of Mesos. It is either `apache`, or `bundled` for mesosctl's own implementation.
+"Declared" means set in the inventory.
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ MARATHON_FLAGS = (
     "group_users",
     "mesos_user",
 )
+"""The flags of Marathon that the safety checks compare."""
 
 
 @frozen(kw_only=True)
@@ -50,23 +52,27 @@ class ServiceConfiguration:
     runtime: str = ""
     """`bundled` or `apache`, "" if the program no longer exists."""
     started: bool = False
-    """Whether the service has ever run. That is known for an agent; for the others, True means that it may have."""
+    """Whether the service has ever run. For a master or Marathon this is not certain, and True means "may have run"."""
     flags: Mapping[str, str] = field(default_factory=dict)
     """The flags in `MESOS_FLAGS` or `MARATHON_FLAGS` that are set, and the variables that turn TLS on."""
     zookeeper: tuple[str, ...] = ()
     """The ZooKeeper servers that keep the service's state, as `address:port`. Empty if it uses no ZooKeeper."""
     zk_path: str = ""
     login: str = ""
-    """SHA-256 of `user:password` for ZooKeeper, "" without a login."""
+    """SHA-256 of the `user:password` with which the service logs in to ZooKeeper, or "" if it uses no password."""
     masters_path: str = ""
     """The path in ZooKeeper where an agent or Marathon looks for the masters."""
     rejected: bool = False
-    """Whether the agent keeps exiting because these flags differ from those with which it registered."""
+    """Whether the agent keeps exiting, because its flags have changed since it registered with the master."""
 
 
 @frozen(kw_only=True)
 class LoginFacts:
-    """Whether a host still depends on the credential that all agents shared in earlier releases."""
+    """Whether a host still depends on the shared agent credential.
+
+    In older versions of mesosctl, all agents registered with the master using one shared credential. Now each agent
+    gets its own.
+    """
 
     accepts_shared: bool = False
     """Whether the host's master accepts the shared credential."""
@@ -83,7 +89,7 @@ class MesosFacts:
     """Facts about the Mesos and Marathon of a host: their configuration and data."""
 
     master: ServiceConfiguration | None = None
-    """None if the host does not have this role. The same goes for `agent` and `marathon`."""
+    """None if the host has no master. Likewise, `agent` and `marathon` are None if the host lacks them."""
     agent: ServiceConfiguration | None = None
     marathon: ServiceConfiguration | None = None
     logins: LoginFacts = LoginFacts()
@@ -92,27 +98,27 @@ class MesosFacts:
     secret_keys: SecretKeys = field(default=(), repr=False)
     """The keys with which the host's Marathon encrypts the secrets of apps."""
     data: frozenset[str] = frozenset()
-    """The paths of the master's registries that exist, in the current work_dir and in the declared one.
+    """The paths at which a master's registry exists. Both the current work_dir and the declared work_dir are searched.
 
-    The bundled runtime has `…/registry`, and Apache Mesos has `…/replicated_log`.
+    The bundled runtime keeps the registry in `…/registry`, and Apache Mesos in `…/replicated_log`.
     """
     masters: tuple[str, ...] = ()
     """The addresses of all masters, from the host's start scripts."""
     registered_as: str = ""
-    """The name under which the bundled agent last registered, whatever its flags say now."""
+    """The host name under which the agent last registered, whatever its flags say now. Only for the bundled runtime."""
     tasks: tuple[str, ...] = ()
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
-    """The tasks that share an executor: the tasks of pods, and the tasks of frameworks with their own executors."""
+    """Ids of the tasks that share an executor: the tasks of pods, and of frameworks that bring their own executors."""
     owners: Mapping[str, str] = field(default_factory=dict)
-    """The id of each task's framework."""
+    """By task id, the id of the framework that owns the task."""
     recovery_timeouts: Mapping[str, float] = field(default_factory=dict)
-    """For each task, the seconds that it survives without its agent.
+    """By task id, the number of seconds for which the task survives while its agent is down.
 
-    Apache Mesos does not record them, and nor do releases of mesosctl before 0.6.
+    Agents of Apache Mesos and of mesosctl before 0.6 do not record this time.
     """
     frameworks: Mapping[str, str] = field(default_factory=dict)
-    """The names of the bundled agent's frameworks, by id."""
+    """By framework id, the names of the frameworks on the agent. Only for the bundled runtime."""
     volume_paths: tuple[str, ...] = ()
     """The persistent volumes in the agent's work_dir."""
     volume_roles: frozenset[str] = frozenset()
@@ -120,36 +126,37 @@ class MesosFacts:
     trash_paths: tuple[str, ...] = ()
     """The destroyed volumes that the agent still keeps in its work_dir."""
     reserved_paths: tuple[str, ...] = ()
-    """If the agent has data disks, the paths in its checkpoint of reservations and volumes."""
+    """The paths that the agent's checkpoint of reservations and volumes mentions. Only if the agent has data disks."""
     present: Mapping[str, str] = field(default_factory=dict)
-    """For each of master, agent and Marathon, the runtime at the declared location, or "" if nothing is there.
+    """By service name, the runtime that is installed where the inventory expects the service, or "" if there is none.
 
-    A program that mesosctl has installed itself, under /opt/mesos, is not listed.
+    A program that mesosctl has installed itself, under /opt/mesos, does not count.
     """
     unread: tuple[str, ...] = ()
-    """Configuration files that cannot be read."""
+    """The paths of the configuration files that cannot be read."""
     installed: frozenset[str] = frozenset()
     """The services that mesosctl has installed, whatever the host's roles are now."""
     prefixes: tuple[str, ...] = ()
-    """Every `mesos.prefix` that the host has had."""
+    """Every installation prefix of Mesos (the inventory's `mesos.prefix`) that the host has had."""
     homes: tuple[str, ...] = ()
-    """Every `marathon.home` that the host has had."""
+    """Every installation folder of Marathon (the inventory's `marathon.home`) that the host has had."""
     strangers: Mapping[str, str] = field(default_factory=dict)
-    """The master, agent or Marathon that uses a declared port, but was not started by mesosctl.
+    """The masters, agents and Marathons that use a declared port, but were not started by mesosctl.
 
-    Each key is a service, and the value has the PID and the unit of the foreign process. mesosctl's own service
-    replaces such a process, and is started even if that process has exited in the meantime.
+    Each key is a service name. The value has the PID and the systemd unit of the foreign process. mesosctl replaces
+    such a process: it starts its own service, even if the foreign process has exited in the meantime.
     """
     packages: tuple[str, ...] = ()
     """The OS packages that mesosctl has installed, for whatever role."""
 
     @property
     def volumes(self) -> int:
+        """The number of persistent volumes."""
         return len(self.volume_paths)
 
     @property
     def agent_hostname(self) -> str | None:
-        """The name with which the host's agent is configured, if it has an agent with a name."""
+        """The agent's flag `hostname`, or None if the host has no agent or the flag is not set."""
         return self.agent.flags.get("hostname") if self.agent else None
 
 
@@ -210,7 +217,8 @@ def read(answer: PrintedValues) -> MesosFacts:
 def _list_installed_services(answer: PrintedValues) -> list[str]:
     """Return the services, unit files and start scripts that mesosctl has installed, whatever the host's roles are now.
 
-    They come from the manifest, the list that each host keeps of what mesosctl has done there.
+    Each host keeps a list of what mesosctl has done on it. The script prints the services from that list under the keys
+    `enabled` and `started`, and the files under the key `recorded`.
     """
     # The value of `components` has the names of all services that mesosctl can install, joined by `|`.
     component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
@@ -221,7 +229,7 @@ def _list_installed_services(answer: PrintedValues) -> list[str]:
 
 
 def _find_parent_folders(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:
-    """Return the part before `suffix_pattern` of each path that ends with it, without duplicates."""
+    """Return the paths that end with `suffix_pattern`, with that suffix cut off and without duplicates."""
     return tuple(dict.fromkeys(match[1] for path in paths if (match := re.fullmatch(f"(/.*){suffix_pattern}", path))))
 
 
@@ -243,7 +251,7 @@ def _parse_configuration(answer: PrintedValues, program: str) -> ServiceConfigur
     zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
     location, _, login = zookeeper_text.partition(" ")
     servers, slash, path = location.partition("/")
-    # For an agent that has run, the runtime that wrote its checkpoint counts, and not the one that is installed now.
+    # If the agent has run, report the runtime that wrote its checkpoint, even if another runtime is installed now.
     checkpoint_runtime = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
 
     return ServiceConfiguration(
@@ -261,7 +269,7 @@ def _parse_configuration(answer: PrintedValues, program: str) -> ServiceConfigur
 def _parse_mesos_flags(answer: PrintedValues, program: str) -> dict[str, str]:
     """Return the flags that a master or an agent gets from environment variables.
 
-    `MESOS_WORK_DIR` becomes `work_dir`, as it does in Mesos. The variables of libprocess keep their names.
+    `MESOS_WORK_DIR` becomes `work_dir`, as it does in Mesos. The `LIBPROCESS_` variables keep their names.
     """
     pairs = (text.partition("=") for name, text in answer.pairs("mesos_flag") if name == program)
     return {

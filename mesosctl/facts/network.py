@@ -1,11 +1,10 @@
 """Facts about a host's network: its addresses, its routes, and how it resolves the names of other hosts.
 
-mesosctl uses them to find the address at which the hosts reach each other, and a free network for Docker's bridge.
-`facts/network.sh` collects them. `variables` supplies that script's input, and `read` parses its output.
+mesosctl uses these facts to find the addresses at which the hosts reach each other, and a free network for Docker's
+bridge. `facts/network.sh` collects the facts. `variables` supplies that script's input, and `read` parses its output.
 
-A host's "entry" is the name or address by which the inventory lists it, and which mesosctl uses for SSH. If the other
-hosts reach it at another address, the host's `place` says how that address was found. A "server" is a host that runs
-ZooKeeper, a master or Marathon.
+A host's "entry" is the name or address by which the inventory lists the host, and which mesosctl uses for SSH. A
+"server" is a host that runs ZooKeeper, a master or Marathon.
 """
 
 from __future__ import annotations
@@ -56,7 +55,7 @@ class IpRoute(NamedTuple):
 
 
 class LocalNameServer(NamedTuple):
-    """A socket of another program on the DNS port."""
+    """A program other than mesosctl's DNS service that listens on port 53."""
 
     address: str
     program: str
@@ -66,45 +65,48 @@ class LocalNameServer(NamedTuple):
 class NetworkFacts:
     """The addresses and routes of a host.
 
-    `peers`, `daemon_json` and `bridge_flags` are needed only for Docker's bridge. They are collected only on agents,
-    and only if the Docker engine is not running yet or for `mesosctl check`.
+    `peers`, `daemon_json` and `bridge_flags` are only needed to choose a network for Docker's bridge. They are
+    collected on agents whose Docker engine is not running yet. `mesosctl check` also collects part of `peers` on the
+    other agents.
     """
 
     machine: str = ""
-    """An id of the running machine, which is the same by whichever address it is reached.
+    """An id of the running machine, or "" if unknown.
 
-    Clones of a machine have different ids. It is "" if unknown.
+    It reveals when two entries lead to the same machine. Clones of a machine have different ids.
     """
     interfaces: tuple[Interface, ...] = ()
     """The host's addresses.
 
-    If the SSH login arrived at the address that is the host's entry, only that address may be listed. The host's other
-    addresses can be found only if the program `ip` is installed.
+    Listing all addresses needs the program `ip`. The script usually skips that step if the SSH login arrived at the
+    host's entry, and then reports only that one address.
     """
     login_address: str = ""
     """The host's own address at which the SSH login arrived."""
     lookups: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The addresses to which the host resolves those entries that are names, and not IP addresses.
+    """By host name, the addresses to which this host resolves the name.
 
-    Every host looks up its own entry and the entries of the servers, and a server looks up all entries. If a host's own
-    entry is looked up, so is its host name.
+    Every host looks up its own entry and the servers' entries. A server looks up the entries of all hosts. Entries that
+    are IP addresses are skipped. A host that looks up its own entry also looks up the name that `hostname` prints.
     """
     routes: tuple[IpRoute, ...] = ()
     """The IPv4 routes, except for the default route."""
     peers: tuple[IPv4Address, ...] = ()
-    """Addresses that Docker's bridge must not hide, and that only the host knows.
+    """Addresses that the host must still reach, so that the network of Docker's bridge must not contain them.
 
-    They are the addresses of the proxies that the inventory gives by name. Before the Docker engine starts, they also
-    include the host's name servers and the peers of its open connections.
+    Only addresses that mesosctl cannot read from the inventory are listed. These are the addresses of HTTP proxies that
+    the inventory gives by name. If the Docker engine is not running yet, the host's name servers and the peers of its
+    open connections are listed too.
     """
     daemon_json: str | None = None
-    """The content of daemon.json if the Docker engine is not running, or None without that file."""
+    """The content of Docker's daemon.json. None if there is no such file, or if the engine is already running."""
     bridge_flags: bool = False
-    """Whether the command line of that engine may configure the bridge."""
+    """Whether dockerd will get a flag that may configure the bridge, such as `--bip`."""
     name_servers: tuple[LocalNameServer, ...] = ()
-    """Other programs that listen on the DNS port, if the host is to serve the cluster's DNS names.
+    """Other programs that occupy the DNS port. They are collected only if the host is to run the cluster's DNS service.
 
-    A program that listens on a single address is collected only for `mesosctl check`.
+    Most commands only notice a program that listens on all addresses. `mesosctl check` also finds programs that listen
+    on a single address.
     """
 
     @property
@@ -119,6 +121,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     other_names = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
     proxy_names = [name for name in cluster.proxy.servers if not is_address(name)] if has_docker_bridge else []
     return {
+        # `host.place` is set if the other hosts reach this host at an address that differs from its entry.
         "own_address": "" if host.place or is_loopback(host.entry) else host.entry,
         "own_name": "1" if own_name else "",
         "lookups": " ".join(dict.fromkeys((*own_name, *other_names))),
@@ -142,9 +145,11 @@ def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
 def _list_resolvable_names(hosts: Iterable[Host]) -> tuple[str, ...]:
     """Return the entries of these hosts that a name server may know.
 
-    IP addresses are omitted. So is an entry whose address the other hosts do not get by resolving it, such as an alias
-    from ssh_config, because looking it up would only be slow.
+    IP addresses are omitted. Names that only the operator's machine knows, such as aliases from ssh_config, are omitted
+    too, because looking them up would only waste time.
     """
+    # `host.place.kind` says where a host's address came from. With these two kinds, it did not come from resolving the
+    # entry: it was FOUND among the host's interfaces, or GIVEN in the inventory.
     unknown_to_others = (AddressKind.FOUND, AddressKind.GIVEN)
     resolvable = (host for host in hosts if not (host.place and host.place.kind in unknown_to_others))
     return tuple(host.entry for host in resolvable if not is_address(host.entry))
@@ -179,7 +184,7 @@ def _parse_interface(line: str) -> Interface:
 def _parse_lookups(names: list[str], words: list[str]) -> dict[str, tuple[str, ...]]:
     """Return the addresses of each name, from the words that `getent ahosts` printed.
 
-    If getent ran out of time, the last names are missing.
+    getent was asked for each name followed by `_END_OF_ANSWER`. If it ran out of time, the last names are missing.
     """
     answers: list[tuple[str, ...]] = []
     addresses: list[str] = []
@@ -204,8 +209,9 @@ def _parse_name_server(line: str) -> LocalNameServer:
 
 
 def parse_ipv4(text: str) -> IPv4Address | None:
-    """Return the IPv4 address in a text, or None. It accepts `[::ffff:10.0.0.1]`, as `ss` prints for dual-stack
-    sockets.
+    """Return the IPv4 address in a text, or None.
+
+    The form `[::ffff:10.0.0.1]` is accepted too, because `ss` prints that for dual-stack sockets.
     """
     try:
         return IPv4Address(text.strip().strip("[]").removeprefix("::ffff:"))
@@ -214,8 +220,9 @@ def parse_ipv4(text: str) -> IPv4Address | None:
 
 
 def _parse_routes(lines: list[str]) -> Iterator[IpRoute]:
-    """Parse lines `DEVICE DESTINATION MASK FLAGS` from /proc/net/route, whose addresses are little-endian
-    hexadecimal.
+    """Parse lines of the form `DEVICE DESTINATION MASK FLAGS`, taken from /proc/net/route.
+
+    The addresses in that file are little-endian hexadecimal numbers.
     """
     for line in lines:
         device, destination, mask, flags = line.split()

@@ -1,9 +1,11 @@
-"""Facts about which files and ports on a host belong to mesosctl, and what else is in its way.
+"""Facts about which files and ports on a host belong to mesosctl, and which belong to other programs.
 
-Safety checks use them so that a run of mesosctl never overwrites another program's files or takes its ports.
-`facts/ownership.sh` reads what is mesosctl's from the host's "manifest", the list of mesosctl's changes there. An
-"occupant" is a foreign file, directory or listening process that is in the way. `mesosctl.engine.claim_conflicts` finds
-the occupants with a second script.
+Safety checks use these facts, so that mesosctl never overwrites another program's files or takes its ports. Each host
+keeps a "manifest", a list of the changes that mesosctl has made on it. `facts/ownership.sh` reads mesosctl's files from
+the manifest.
+
+An "occupant" is another program's file, directory or listening process that obstructs an installation. This module only
+defines the occupants' classes. `mesosctl.engine.claim_conflicts` finds them with a second script.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ForeignFile:
-    """A unit or configuration file that is not mesosctl's, and that the run would replace."""
+    """A unit or configuration file that mesosctl has not written, and would overwrite."""
 
     service: str
     path: str
@@ -29,9 +31,11 @@ class ForeignDirectory:
     key: str
     """The inventory key that sets the directory."""
     data: tuple[str, ...] = ()
-    """The names of the files in it that look like the service's data, so that it would mistake them for its own."""
+    """The names of the files in the directory that look like the service's data. The service would use them as its
+    own.
+    """
     others: tuple[str, ...] = ()
-    """The names of the first few other files in it."""
+    """The names of the first few other files in the directory."""
     is_writable: bool = True
     """Whether the service can write there with the present mode and owner."""
 
@@ -60,9 +64,9 @@ class OwnershipFacts:
     paths: frozenset[str] = frozenset()
     """The files and directories in the host's manifest."""
     own_ports: frozenset[int] = frozenset()
-    """The ports of the inventory on which services of mesosctl listen."""
+    """The ports that the inventory assigns to services, and on which mesosctl's services already listen."""
     busy_ports: frozenset[int] = frozenset()
-    """The other ports of the inventory that are in use."""
+    """The ports that the inventory assigns to services, and on which other programs listen."""
 
 
 def read(answer: PrintedValues) -> OwnershipFacts:

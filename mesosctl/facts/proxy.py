@@ -1,10 +1,10 @@
 """Facts about a host's HTTP proxy settings.
 
-`ProxyFiles` has the settings that are in the host's files now. `facts/proxy.sh` collects them, `variables` supplies
+`ProxyFiles` has the settings that are in the host's files now. `facts/proxy.sh` collects them. `variables` supplies
 that script's input, and `read` parses its output.
 
-`ProxyFacts` has the results of "trials", in which the host sends a test request through the inventory's proxy.
-`mesosctl.inspection.proxy` runs those.
+`ProxyFacts` has the results of "trials". In a trial, the host sends a test request through the proxy that the inventory
+declares. `mesosctl.inspection.proxy` runs the trials.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _SERVER = re.compile(r"([A-Za-z0-9._-]+)(?::[0-9]+)?")
 class TrialResult(StrEnum):
     """The result of a test request through a proxy.
 
-    If the requests through one proxy have different results, the one that comes first in this list counts.
+    If several requests through one proxy have different results, the result that is listed first here is reported.
     """
 
     REFUSED = "login-refused"
@@ -59,7 +59,7 @@ class ProxyTrial:
 
 @frozen(kw_only=True)
 class ProxyOverride:
-    """A file that takes precedence over mesosctl's, and gives a tool another proxy or other credentials."""
+    """A file that overrides mesosctl's proxy settings for a tool, with another proxy or other credentials."""
 
     tool: str
     path: str
@@ -69,6 +69,8 @@ class ProxyOverride:
 
 @frozen(kw_only=True)
 class ProxyFacts:
+    """The results of the trials on a host, and the files on the host that override mesosctl's settings."""
+
     trials: tuple[ProxyTrial, ...] = ()
     overrides: tuple[ProxyOverride, ...] = ()
 
@@ -78,11 +80,11 @@ class ProxyFiles:
     """The proxy settings that are in a host's files now."""
 
     settings: str = field(default="", repr=False)
-    """The lines of `FILES` that have a proxy's address and credentials, or the no-proxy list for login shells."""
+    """The lines of `FILES` that contain a proxy's URL, and the line `export no_proxy=…` for login shells."""
     docker: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The content of Docker's systemd drop-in, and of mesosctl's block in Docker's environment file, by path."""
     apt_hosts: tuple[str, ...] = ()
-    """The servers of apt's sources. Empty unless `no_proxy` has domains."""
+    """The host names of apt's package sources. They are collected only if the inventory's `no_proxy` lists domains."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:

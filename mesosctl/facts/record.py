@@ -1,8 +1,8 @@
-"""Facts about what a host stores of its cluster: the cluster record, passwords and certificates.
+"""Facts about the cluster's files that a host stores: the cluster record, passwords and certificates.
 
-The cluster record lists the cluster's hosts and their addresses. The servers (ZooKeeper, masters and Marathon) keep
-copies of it, so that every machine that runs mesosctl can fetch it from them. `facts/record.sh` collects these files,
-`read` parses its output, and `mesosctl.tasks.record` evaluates the result.
+The cluster record lists the cluster's hosts and their addresses. The servers (the hosts with ZooKeeper, a master or
+Marathon) keep copies of the record, so that mesosctl can fetch it from any operator's machine. `facts/record.sh` prints
+these files, `read` parses its output, and `mesosctl.tasks.record` evaluates the result.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ class RecordFacts:
     passwords: str = field(default="", repr=False)
     """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
     seeds: str = field(default="", repr=False)
-    """The content of the file in which earlier releases of mesosctl record revoked credentials on a master."""
+    """The content of a master's `seeds.json`. Older versions of mesosctl recorded revoked credentials in that file."""
     held: Held = field(default_factory=Held)
     """The certificates and keys that are installed on the host."""
     lost_hosts: tuple[str, ...] = ()
-    """The addresses that this host blocks with blackhole routes, because their hosts were given up and must not
+    """The addresses of hosts that were given up as lost. This host has blackhole routes to them, so they cannot
     rejoin.
     """
 
@@ -36,7 +36,9 @@ def read(answer: PrintedValues) -> RecordFacts:
     """Parse the output of `facts/record.sh`."""
 
     def get_file_text(key: str) -> str:
-        """Return the content of the files that the script printed under a key. It prints `|` for each line end."""
+        """Return the content of the files that the script printed under a key. The script prints `|` for each line
+        end.
+        """
         return "".join(answer.all(key)).replace("|", "\n")
 
     service_pems = tuple(filter(None, map(get_file_text, ("pem_exporter", "pem_zookeeper", "pem_mesos"))))

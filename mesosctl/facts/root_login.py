@@ -21,8 +21,9 @@ SSHD_SETTINGS_COMMAND = """(
 		grep -E '^(permitrootlogin|pubkey|authenticationmethods|authorizedkeysfile|(allow|deny)(users|groups))'
 	echo "groups $(id -Gn root)"
 )"""
-"""A shell command that prints the input for `parse_sshd_settings`. The variable `master` must hold the client's
-address.
+"""A shell command that prints the input for `parse_sshd_settings`.
+
+The shell variable `master` must hold the address of the master that would log in.
 """
 
 NODE_KEY_TYPE = "ssh-ed25519"
@@ -30,12 +31,13 @@ NODE_KEY_TYPE = "ssh-ed25519"
 
 @frozen()
 class RootLogin:
-    """sshd's settings for a login as root. If they are empty, sshd did not answer, and no obstacle is reported."""
+    """sshd's settings for a login as root.
+
+    If `sshd -T` has failed, the settings are empty, and `find_obstacle` assumes that the login works.
+    """
 
     settings: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The values of each keyword. Keywords are in lower case, as sshd prints them. The extra key `groups` has root's
-    groups.
-    """
+    """The values of each sshd keyword, in lower case as sshd prints it. The extra key `groups` lists root's groups."""
 
     def find_obstacle(self, client: str, *, has_forced_command: bool) -> str:
         """Return the setting that refuses the nodes' key from the address `client`, or "" if none does.
@@ -55,6 +57,8 @@ class RootLogin:
 
     def _check_access_lists(self, client: str) -> str:
         """Return why AllowUsers, DenyUsers, AllowGroups or DenyGroups refuses root, or "" if none does."""
+        # A pattern that cannot be evaluated gets the benefit of the doubt: it does not deny root, and it does allow
+        # root.
         if any(_matches_root(pattern, client, if_unknown=False) for pattern in self._values("denyusers")):
             return "DenyUsers has root"
         users = self._values("allowusers")
@@ -119,7 +123,7 @@ def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
 
 
 def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:
-    """Return a source in a form that `matches` understands.
+    """Convert one of the SOURCES of a pattern `USER@SOURCES` into a form that `matches` understands.
 
     `matches` knows wildcards, but not networks such as `10.0.0.0/8`. So a network that contains `address` is replaced
     by that address. Any other source is returned unchanged.

@@ -1,8 +1,9 @@
 """Facts about the SSH server of a host, and the keys that it accepts.
 
-A "control machine" is one that runs mesosctl, and an "operator key" is the key with which it logs in. The "nodes' key"
-is the one that the masters hold to log in to the other hosts. `facts/ssh.sh` collects the facts. `variables` supplies
-that script's input, and `read` parses its output.
+A "control machine" is a machine that runs mesosctl, and it logs in to the hosts with its "operator key". The masters
+share another key, the "nodes' key", for logging in to the other hosts.
+
+`facts/ssh.sh` collects the facts. `variables` supplies that script's input, and `read` parses its output.
 """
 
 from __future__ import annotations
@@ -19,24 +20,27 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class SshFacts:
-    """Facts about the SSH server of a host and the keys that open it."""
+    """Facts about the SSH server of a host and the keys that it accepts."""
 
     login: str = ""
     """The user who logged in and used sudo, "" for root."""
     port: int | None = None
-    """The port on which sshd listens, or None if the login did not come by SSH. Of several ports, `ssh.port` is
-    preferred.
+    """The port on which sshd listens, or None if mesosctl did not connect by SSH.
+
+    If sshd listens on several ports, the port that the inventory declares is preferred.
     """
     has_client_drop_ins: bool = True
     """On a master, whether the system's ssh_config includes the files in ssh_config.d."""
     authorized_keys: Mapping[str, str] = field(default_factory=dict)
-    """The file from which sshd reads each user's keys; `none` if it reads none."""
+    """By user, the path of the authorized_keys file that sshd reads, or `none` if it reads no such file."""
     operator_keys: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each user, the operator keys in that file: one for each control machine that has bootstrapped the host."""
+    """By user, the operator keys in the authorized_keys file. Each control machine that has set up the host adds
+    one.
+    """
     has_node_key: bool = False
-    """Whether the host is a master that holds a private nodes' key."""
+    """Whether the host is a master that has the private half of a nodes' key."""
     node_key: Secret | None = None
-    """That private key, or None if it is the same as the one on the control machine."""
+    """That private key, if it differs from the control machine's copy. Otherwise None."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:

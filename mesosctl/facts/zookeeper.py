@@ -1,7 +1,8 @@
 """Facts about the ZooKeeper server on a host, whether or not mesosctl installed it.
 
-They cover its configuration, its state and the content of its data directories, so that a change never loses data.
-`facts/zookeeper.sh` collects them. `variables` supplies that script's input, and `read` parses its output.
+The facts cover the server's configuration, its state and the content of its data directories. mesosctl needs them to
+avoid changes that would lose data. `facts/zookeeper.sh` collects the facts. `variables` supplies that script's input,
+and `read` parses its output.
 """
 
 from __future__ import annotations
@@ -32,23 +33,31 @@ class Peer(NamedTuple):
 
 @frozen(kw_only=True)
 class DataDirectory:
-    """What is in a data directory that the inventory or the current configuration refers to."""
+    """The content of a data directory that the inventory or the current configuration refers to.
+
+    ZooKeeper keeps its snapshots and transaction logs in the subdirectory `version-2`.
+    """
 
     path: str
     snapshots: bool = False
-    """Whether it has the subdirectory `version-2`, with or without snapshots in it."""
+    """Whether a server has used the directory for snapshots. True if `version-2` exists, even with no snapshot in it
+    yet.
+    """
     logs: bool = False
     """Whether it has transaction logs."""
     commits: bool = False
     """Whether clients have written data."""
     identity: str = ""
-    """An id that is equal for two paths of the same directory. It is "" if the directory does not exist."""
+    """The directory's device and inode, which show whether two paths lead to the same directory. "" if it is
+    missing.
+    """
     owner: str = ""
     """The `USER:GROUP` of its `version-2`, or of the directory itself if there is no `version-2`."""
     mount: str = ""
     """The mount point of its file system."""
     free_mb: int = 0
     myid: str = ""
+    """The server's id from the file `myid`, or ""."""
     unread: str = ""
     """Why the directory cannot be read. It is "" if the directory is readable or missing."""
 
@@ -74,51 +83,55 @@ class ZooKeeperFacts:
     config: str = "absent"
     """The state of /etc/zookeeper/conf/zoo.cfg: `absent`, `read` or `unreadable`.
 
-    A file that sets no data directory counts as unreadable. If a server with its configuration elsewhere uses the
-    inventory's data directory, that server's file is read instead.
+    A file that sets no data directory counts as unreadable. A running server may have its configuration file at another
+    path. If such a server uses the inventory's data directory, its file is read instead.
     """
     settings: Mapping[str, str] = field(default_factory=dict)
-    """The settings of that file."""
+    """The settings in the configuration file."""
     ours: bool = False
-    """Whether mesosctl wrote that file."""
+    """Whether mesosctl wrote the configuration file."""
     records: frozenset[str] = frozenset()
-    """The paths belonging to ZooKeeper that mesosctl has created or replaced on the host."""
+    """The paths of the ZooKeeper files and directories that mesosctl has created or replaced on the host."""
     started: bool = False
     """Whether mesosctl has started a server here, and has not removed it since."""
     pending: bool = False
     """Whether the server still needs a restart for a changed configuration, because an earlier run was interrupted."""
     mode: str = ""
-    """The server's state.
+    """The server's state, which is one of:
 
-    It is `leader`, `follower`, `observer` or `standalone` as the server reports it, or `idle` while the server is in no
-    ensemble. It is `unknown` if the server is not allowed to report it, and `silent` if the server does not answer, for
-    instance because it is stopped. Without a configuration it is "".
+    - `leader`, `follower`, `observer` or `standalone`, as the server reports it.
+    - `idle`: the server runs, but has not joined an ensemble.
+    - `unknown`: the server runs, but its configuration forbids it to report its state.
+    - `silent`: the server does not answer, for instance because it is stopped.
+    - "": the host has no ZooKeeper configuration.
     """
     version: str = ""
     """Version of the server that answered."""
     directories: Mapping[str, DataDirectory] = field(default_factory=dict)
     """The data directories, by path."""
     moved: Mapping[tuple[str, str], str] = field(default_factory=dict)
-    """The source directory of files that were moved to a data directory, if that move was interrupted.
+    """The moves of data between directories that mesosctl has begun and not finished.
 
-    The key is the target directory and the kind of files: `log` for transaction logs, or `rest` for all others.
+    Each key is the target directory and the kind of files: `log` for transaction logs, or `rest` for all other files.
+    The value is the source directory.
     """
     size_mb: int = 0
-    """The size of the data. It is measured only if the inventory asks for other data directories than the current
-    ones.
+    """The size of the data. It is measured only if the inventory declares new data directories, so the data must
+    move.
     """
     processes: tuple[ZooKeeperProcess, ...] = ()
     without_snapshot: frozenset[str] = frozenset()
-    """The directories whose `version-2` has neither a snapshot nor a marker that it needs none."""
-    acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
-    """The credentials of a secured cluster that have ever owned the data, as `USER:DIGEST`.
+    """The directories that have a `version-2` with no snapshot in it.
 
-    They are searched for only on hosts where mesosctl has not installed a ZooKeeper server.
+    A directory is not listed if mesosctl has marked its transaction log as complete, because it then needs no snapshot.
+    """
+    acl_ids: frozenset[str] = field(default=frozenset(), repr=False)
+    """The ZooKeeper logins of mesosctl clusters that appear in the data's access lists, as `USER:DIGEST`.
+
+    They show whom leftover data belongs to. The data is searched only if mesosctl has not started a server here.
     """
     foreign_scripts: frozenset[str] = frozenset()
-    """The scripts, such as `zkCli.sh`, that mesosctl would install but that the host already has from another
-    source.
-    """
+    """The scripts, such as `zkCli.sh`, that mesosctl would install but that the host already has from elsewhere."""
 
     @property
     def data_dir(self) -> str:
@@ -129,8 +142,8 @@ class ZooKeeperFacts:
     def log_dir(self) -> str:
         """The directory that holds the installed server's transaction log, or "".
 
-        It differs from the configured one if `dataLogDir` was changed without moving the files. ZooKeeper 3.5 and later
-        does not start in that case.
+        This is normally `dataLogDir`. But if someone has set `dataLogDir` without moving the logs, they are still in
+        `dataDir`, and `dataDir` is returned. ZooKeeper 3.5 and later does not start in that case.
         """
         configured_dir = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
         logs_were_left_behind = self.get_directory(self.data_dir).logs and not self.get_directory(configured_dir).logs
@@ -143,9 +156,7 @@ class ZooKeeperFacts:
 
     @property
     def serves(self) -> bool:
-        """Whether the server is part of an ensemble or serves alone. A server in the mode `unknown` counts as
-        serving.
-        """
+        """Whether the server is part of an ensemble or serves alone. The mode `unknown` counts as serving."""
         return self.mode not in ("", "idle", "silent")
 
     @property
@@ -215,7 +226,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
 
 
 def _parse_directory(path: str, text: str, unread: str) -> DataDirectory:
-    # The padding stands in for a missing `myid`.
+    # The last word, `myid`, is missing if the directory has no such file. The added "" replaces it.
     snapshots, logs, commits, identity, owner, mount, free, myid = [*text.split(" "), ""][:8]
     return DataDirectory(
         path=path,
@@ -232,4 +243,5 @@ def _parse_directory(path: str, text: str, unread: str) -> DataDirectory:
 
 
 def _parse_process(text: str) -> ZooKeeperProcess:
+    """Parse the five fields of a process. The script prints `-` for a field that it could not determine."""
     return ZooKeeperProcess(*("" if word == "-" else word for word in text.strip().split(" ", 4)))
