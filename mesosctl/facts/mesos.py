@@ -221,11 +221,11 @@ def _list_installed_services(answer: PrintedValues) -> list[str]:
     `enabled` and `started`, and the files under the key `recorded`.
     """
     # The value of `components` has the names of all services that mesosctl can install, joined by `|`.
-    component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
+    service_pattern = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
     start_file = re.compile(r"/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$")
     files = filter(start_file.search, answer.all("recorded"))
     candidates = (*answer.all("enabled"), *answer.all("started"), *files)
-    return [candidate for candidate in candidates if component.search(candidate)]
+    return [candidate for candidate in candidates if service_pattern.search(candidate)]
 
 
 def _find_parent_folders(paths: list[str], suffix_pattern: str) -> tuple[str, ...]:
