@@ -1,13 +1,14 @@
-"""The operation behind `mesosctl secure`, which turns on passwords and TLS, or replaces them with `--rotate`.
+"""The operation behind `mesosctl secure`, which turns on passwords and TLS. `--rotate` replaces the secrets.
 
-Securing a running cluster takes two bootstraps, each of which applies the inventory to all hosts. With `secure: moving`
-in the inventory, the servers accept TLS and passwords as well as plain connections, and all clients start to use TLS
-and passwords. With `secure: true`, the servers refuse everything else. An interrupted run continues from the value that
-it finds in the inventory.
+Securing a running cluster takes two bootstraps. A bootstrap applies the inventory to all hosts. The first has `secure:
+moving` in the inventory: the servers accept both secure and plain connections, and all clients switch to TLS and
+passwords. The second has `secure: true`: the servers refuse plain connections. Both values are written to the
+inventory, so an interrupted command can be run again.
 
-A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each. Its
-progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
-passwords is a "generation". During a rotation the vault has two generations, and the first is the one in use.
+A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each step.
+Its progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
+passwords is a "generation". During a rotation the vault has the old and the new generation, and the generation in use
+comes first.
 """
 
 from __future__ import annotations
@@ -37,10 +38,10 @@ from mesosctl.tasks.safety_checks import authority
 
 RUN_AGAIN_ADVICE = "then run this again: it continues where it stopped"
 FRAMEWORK_AUTHENTICATION_CHECK = "framework-authentication"
-"""The id of the safety check for frameworks without credentials.
+"""The id of the safety check that refuses to lock out frameworks which have no credentials.
 
-This operation overrides the check, because the check cannot know which frameworks have been given a credential
-meanwhile.
+This operation skips that check, because the check cannot see which frameworks have been given credentials. Instead,
+`_require_credentials` asks the master before passwords become mandatory.
 """
 
 
@@ -64,11 +65,11 @@ class Rotated(Outcome):
     """The outcome of `mesosctl secure`, with or without a rotation."""
 
     is_paused: bool = False
-    """Whether the rotation stopped after its first step: both CAs are trusted, and the old one is still in use."""
+    """Whether the rotation stopped after its first step: both CAs are trusted, and the old CA is still in use."""
 
 
 class Secure(Operation[SecurePlan, Rotated]):
-    """Secures an open cluster, rotates the secrets of a secured one, or applies an inventory that is already secure."""
+    """Secures an unsecured cluster, rotates a cluster's secrets, or applies an inventory that has `secure: true`."""
 
     action = "secure"
 
@@ -80,12 +81,15 @@ class Secure(Operation[SecurePlan, Rotated]):
             self.change = SecureChange.ROTATE
         else:
             self.change = SecureChange.BOOTSTRAP
+
         # Whether the command creates a new CA and new passwords.
         self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
         self._pause = pause
-        # A safety check refuses to give clients certificates from a CA that they do not trust yet. A rotation that
-        # pauses stops before it does that, so the check is overridden.
+
+        # The safety check LOST_AUTHORITY refuses to switch to certificates from a CA that HTTPS clients do not trust
+        # yet. A rotation with `pause` stops before that switch, so the check is skipped.
         self.accepts = [LOST_AUTHORITY] if pause else []
+        # The command whose `--accept` option the error messages recommend.
         self.accepts_with = "secure --rotate" if rotate else "secure"
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -95,7 +99,8 @@ class Secure(Operation[SecurePlan, Rotated]):
     def plan(self, context: ClusterReader) -> SecurePlan:
         """Plan the bootstrap, the rotation, or the switch to TLS and passwords.
 
-        Raises RefusedError for a rotation without the CA's key, and for securing a running cluster of Apache Mesos.
+        Raises RefusedError if a rotation needs the CA's private key and this machine lacks it. Also raises RefusedError
+        for a running cluster of Apache Mesos, which cannot switch to TLS without losing its tasks.
         """
         steps, cluster = workflow.steps_for(context.limit), context.cluster
         if self.change is SecureChange.BOOTSTRAP:
@@ -122,12 +127,16 @@ class Secure(Operation[SecurePlan, Rotated]):
         return SecurePlan(**plan.fields(), is_running=is_running)
 
     def preview(self, plan: SecurePlan, context: ClusterReader) -> SecurePlan:
-        """Complete the plan with a dry run. Unless this is a plain bootstrap, stop if the dry run fails on any host."""
+        """Make a dry run of the plan. Unless this is a plain bootstrap, raise an error if the dry run fails on any
+        host.
+
+        For a rotation, the dry run is only a test, and is not added to the returned plan.
+        """
         if self.change is SecureChange.BOOTSTRAP:
             return super().preview(plan, context)
 
-        # Do the dry run even with --yes. If one host failed later, all others would be stuck between two sets of
-        # passwords.
+        # Make the dry run even with --yes. If one host failed during the real run, all other hosts would be stuck
+        # halfway between the old and the new passwords.
         previewed = add_dry_run(plan)
         assert previewed.report
         raise_if_failed(previewed.report, RUN_AGAIN_ADVICE)
@@ -152,7 +161,10 @@ class Secure(Operation[SecurePlan, Rotated]):
 
 
 def list_unrotated_passwords(cluster: Cluster) -> list[str]:
-    """Return the passwords that a rotation does not replace, each described by its key in the inventory."""
+    """Return the names of the passwords that a rotation does not replace, such as "zookeeper.credentials".
+
+    A rotation replaces only the passwords that mesosctl has generated, and not those that the inventory sets.
+    """
     authentication, cluster_vault = cluster.mesos.authentication, cluster.vault
     if not (authentication and cluster_vault):
         return []
@@ -173,15 +185,15 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
 
 
 def uses_old_authority(stored: Vault | None) -> bool:
-    """Return whether a rotation has yet to give the servers certificates from the new CA."""
+    """Return whether the servers still have certificates from the old CA, before a rotation or after its first step."""
     return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
 
 
 def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
     """Replace the cluster's CA and passwords, or continue a rotation that was interrupted.
 
-    The steps are: accept the new secrets, use them, and drop the old ones. Each is stored in the vault, and then
-    applied to all hosts. With `pause`, stop after the first step.
+    There are three steps: accept the new secrets, use the new secrets, and drop the old secrets. Each step is first
+    stored in the vault, and then applied to all hosts. With `pause`, stop after the first step.
     """
     stored = vault.read(ClusterState(context.cluster.state_dir))
     if not (stored and stored.rotating):
@@ -201,7 +213,7 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
         stored = vault.advance_rotation(context.cluster)
 
     vault.finish_rotation(context.cluster)
-    # Update the record that the servers keep about the cluster, without showing progress.
+    # Update the record that the servers keep about the cluster. A plain `Events()` prints no progress.
     silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
     raise_if_failed(silent_context.apply_steps([record.STEP]), RUN_AGAIN_ADVICE)
     return Rotated()
@@ -219,14 +231,18 @@ def _bootstrap(context: ClusterWriter) -> None:
 
 
 def _update_zookeeper_acls(cluster: Cluster) -> None:
-    """Set the ZooKeeper ACLs of Mesos' and Marathon's data to exactly the passwords of the current rotation step."""
+    """Set the ACLs of Mesos' and Marathon's data in ZooKeeper, so that only the vault's current passwords have
+    access.
+    """
     if has_generated_credentials(cluster):
         with znodes.open_zookeeper(cluster) as zookeeper:
             zookeeper.transfer_ownership((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 
 
 def _require_credentials(context: ClusterReader) -> None:
-    """Raise MesosctlError if a framework has no credential, and so could not reconnect once the masters require one."""
+    """Raise MesosctlError if a framework has no credential. It could not reconnect once the masters require
+    passwords.
+    """
     with context.apis() as apis:
         names = apis.master().list_unauthenticated_frameworks()
     if names:

@@ -1,9 +1,11 @@
 """The operations behind `mesosctl user add` and `mesosctl user remove`, for the users of a secured cluster.
 
-Each operation changes the list of users, and writes it to the "logins" files that masters, agents and Marathon read. No
-service restarts. A user's "level" says what the user may do; the level `deploy` is limited to certain groups of apps.
-Each change creates a new revision of the user's record, so that the lists on different operators' machines can be
-merged.
+Each operation changes the list of users, and writes the list to the "logins" files that masters, agents and Marathon
+read. No service is restarted. A user's "level" says what the user may do. For example, the level `deploy` may only
+change certain groups of apps.
+
+Each operator's machine keeps a copy of the list. Every change increments the `revision` of the user's record, so that
+the copies can be merged.
 """
 
 from __future__ import annotations
@@ -36,7 +38,10 @@ _DOCS = "docs/users.md"
 
 
 def _make_login_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return a host's logins files. A host that is not installed yet gets none now, and `bootstrap` adds them later."""
+    """Return the logins files that a host must have.
+
+    The result is empty if Mesos and Marathon are not installed on the host yet. `bootstrap` will add the files later.
+    """
     installed = facts.mesos.master or facts.mesos.agent or facts.mesos.marathon
     return logins.resources(cluster, host, facts) if installed else []
 
@@ -49,6 +54,7 @@ class UserPlan(Plan):
     user: UserRecord
     """The new revision of the user's record."""
     previous: UserRecord | None = None
+    """The user's record before the change, or None for a new user."""
 
 
 class _ChangeUser(Operation[UserPlan, Outcome]):
@@ -58,7 +64,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
 
     @abstractmethod
     def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
-        """Return the plan with the user's new record. `previous` is the current record, if there is one."""
+        """Return the plan with the user's new record. `previous` is the current record, or None for a new user."""
         ...
 
     def plan(self, context: ClusterReader) -> UserPlan:
@@ -67,7 +73,8 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
 
         servers = [host.name for host in context.cluster.hosts if host.is_server]
         # Only the servers (the hosts of ZooKeeper, the masters and Marathon) know which changes other operators have
-        # made to the users.
+        # made to the users. So at least one server must have answered. `context.facts` has a key for each host that
+        # did.
         if context.facts.keys().isdisjoint(servers):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
@@ -82,7 +89,8 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         cluster = replace(context.cluster, users=merge_users(context.cluster.users, [plan.user]))
         context.record_change(f"user {self.name}")
         report = context.with_cluster(cluster).apply_steps([STEP], release_locks=True)
-        # After an interruption, the next run learns from the servers whether the change was made.
+        # After Ctrl-C it is unknown whether the hosts have the change, so store nothing. The next command learns the
+        # current list from the servers.
         if not report.interrupted:
             users.store_users(cluster)
         return Outcome(report=report)
@@ -120,8 +128,8 @@ class AddUser(_ChangeUser):
     def _plan_revision(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
         """Return the plan with the new record and its password hash.
 
-        Raises RefusedError if the name is reserved, if the user exists and may not be replaced, or if agents run all
-        tasks as root, so that the level `deploy` could not be enforced.
+        Raises RefusedError if the name is reserved, or if the user exists and may not be replaced. The level `deploy`
+        is also refused if some agent runs all tasks as root, because the level's limits could not be enforced there.
         """
         if logins.is_reserved(cluster, self.name):
             raise RefusedError(f"{self.name} is one of the cluster's own credentials", fix="choose another name")
@@ -148,9 +156,9 @@ class AddUser(_ChangeUser):
 
 @dataclass
 class RemoveUser(_ChangeUser):
-    """Removes a user by clearing the password hash.
+    """Removes a user by clearing the password hash in the user's record.
 
-    Running the command again updates the hosts that missed the first removal.
+    The record itself is kept. If some hosts missed the removal, the operator can therefore run the command again.
     """
 
     action = "user remove"
@@ -164,7 +172,7 @@ class RemoveUser(_ChangeUser):
 
 
 def _require_level_enforcement(cluster: Cluster) -> None:
-    """Raise RefusedError unless the cluster's programs are able to enforce the levels of users."""
+    """Raise RefusedError unless the cluster's masters, agents and Marathon can enforce the levels of users."""
     if not cluster.can(Capability.USERS):
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
@@ -177,7 +185,10 @@ def _require_level_enforcement(cluster: Cluster) -> None:
 
 
 def _require_logins_support(context: ClusterReader) -> None:
-    """Raise RefusedError unless the cluster is installed, and all its programs are new enough to read a logins file."""
+    """Raise RefusedError unless the installed masters, agents and Marathon are new enough to read a logins file.
+
+    Also raises RefusedError if nothing is installed yet.
+    """
     programs = {
         name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]
         for name, facts in context.facts.items()

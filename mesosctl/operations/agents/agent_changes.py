@@ -1,11 +1,13 @@
 """Asks the Mesos master whether it is safe to change the configuration of running agents.
 
-Two things are checked. An agent may not be given fewer resources than its tasks and reservations hold. And if a change
-ends the agent's tasks, the agent must have been drained first. Each violation becomes a "refusal", a `Problem` that
-stops the operation.
+Two rules are checked. An agent may not be given fewer resources than its tasks and reservations hold. And if a change
+would end the agent's tasks, the agent must have been drained first. Each violation becomes a "refusal", a `Problem`
+that stops the command.
 
-If no master answers, the run continues, because this run may be the one that repairs the masters. Other safety checks,
-which need no master, have already refused changes that would lose tasks or volumes.
+If no master answers, nothing is refused, because the command may be about to repair the masters. Other safety checks
+need no master, and have already refused changes that would lose tasks or volumes.
+
+`facts` are what a host has reported about itself, such as the flags that its agent has now.
 """
 
 from __future__ import annotations
@@ -31,23 +33,28 @@ RESOURCES_IN_USE = "agent-resources"
 
 
 class ChangedAgent(NamedTuple):
-    """An agent whose resources or identity the inventory would change."""
+    """An agent whose resources would change, or which must be drained before it gets the inventory's settings."""
 
     host: Host
     reconfiguration: Reconfiguration
     """What happens to the agent's id and tasks (its `fate`), and why."""
     amounts: dict[str, str]
-    """The new amount of each resource that changes, by name. It is "" if the agent will no longer have the resource."""
+    """The new amount of each resource that changes, by name. The amount is "" if the flags no longer provide the
+    resource.
+    """
 
     @property
     def must_be_drained(self) -> bool:
         """Whether the change cuts the agent off from its running tasks, so that they must be moved away first."""
-        # A DRAINED agent keeps its id, but its tasks could not reconnect. A RENEWED one becomes a new agent.
+        # With the fate DRAINED, the agent keeps its id, but its tasks could not reconnect. With RENEWED, it registers
+        # as a new agent.
         return self.reconfiguration.fate in (Fate.DRAINED, Fate.RENEWED)
 
 
 def find_agent_refusals(context: ClusterReader) -> list[Problem]:
-    """Return the refusals for all selected agents whose configuration changes, or none if no master answers."""
+    """Return the refusals for all selected agents whose configuration changes. The list is empty if no master
+    answers.
+    """
     reached_agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
     changed = [
         change
@@ -70,8 +77,8 @@ def find_agent_refusals(context: ClusterReader) -> list[Problem]:
 def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal for each agent whose resources, attributes or name would change.
 
-    This is for a run that reconfigures agents without upgrading them. An agent of an older release may fail to start
-    after such a change.
+    This is called when `--limit` makes a command reconfigure agents without upgrading them. An agent that runs an older
+    version of Mesos may fail to start after such a change.
     """
     for host in context.limit.hosts:
         if (facts := context.facts.get(host.name)) and compare_agent_flags(context.cluster, host, facts).all:
@@ -82,8 +89,8 @@ def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
 def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     """Return how the inventory would change the resources, attributes and name of an agent that has run before.
 
-    The result is empty if the agent keeps exiting because its installed flags differ from those with which it
-    registered. Changing those flags back is always safe.
+    An agent keeps exiting if its installed flags conflict with its earlier registration (`agent.rejected`). The result
+    is empty for such an agent, because changing the flags back is always safe.
     """
     agent = facts.mesos.agent
     if not (host.has(Role.AGENT) and agent and agent.started):
@@ -94,7 +101,7 @@ def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
 
 
 def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgent | None:
-    """Return how a started agent would change, or None if the change is not one to ask the master about.
+    """Return how an agent that has run before would change, or None if the master need not be asked about the change.
 
     The master must be asked if the amount of a resource changes, or if the agent must be drained.
     """
@@ -104,13 +111,13 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
     flags = agent_flags(cluster, host, facts)
     old_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
-    # A name may have a role, as in `mem(db)`. The agent detects the amounts of `DETECTED_RESOURCES` unless its flags
-    # set them.
+    # A resource's name may include a role, as in `mem(db)`. The agent measures the `DETECTED_RESOURCES`, such as `mem`,
+    # by itself, unless its flags set them for any role.
     declared = {name.partition("(")[0] for name in new_amounts}
     still_detected = {name for name in DETECTED_RESOURCES if name not in declared}
 
-    # Resources that the agent detects by itself are not compared. But setting only `mem(db)` also turns off the
-    # detection of unreserved memory, so that counts as a change of `mem`.
+    # Resources that the agent still detects are not compared. But setting only `mem(db)` turns off the detection of
+    # unreserved `mem` too, and therefore also counts as a change of `mem`.
     names = (
         sorted({*old_amounts, *new_amounts, *DETECTED_RESOURCES} - still_detected) if old_amounts != new_amounts else []
     )
@@ -124,9 +131,9 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
 
 
 def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
-    """Yield a problem if the agent should be drained but is not, and one for each resource that would become too small.
+    """Yield a problem if the agent must be drained but is not, and a problem for each resource that would be too small.
 
-    `agents` is the master's list of agents. An agent that is not on it has no problems.
+    `agents` is the master's list of agents. Nothing is yielded if the master does not list the changed agent.
     """
     # Imported here, because most runs call no API.
     from mesosctl.clients.master import find_agent_of_host

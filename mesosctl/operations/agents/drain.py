@@ -1,7 +1,7 @@
-"""The operations behind `mesosctl drain` and `mesosctl undrain`, which take an agent out of service and back in.
+"""The operations behind `mesosctl drain`, which takes an agent out of service, and `undrain`, which reverses that.
 
 Draining deactivates the agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain` in
-`mesosctl.operations.apps.drain` does that work. This module wraps it as operations, and has helpers for other
+`mesosctl.operations.apps.drain` does that work. This module wraps the class in operations, and has helpers for other
 operations that need to drain a host.
 """
 
@@ -26,12 +26,12 @@ TIMEOUT = 600.0
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DrainPlan(Plan):
     moves: drain_plan.Moves
-    """The agent, and for each app that has tasks there, how those tasks will be moved."""
+    """The agent, and how the tasks of each app on the agent will be moved."""
 
 
 @dataclass
 class DrainAgent(Operation[DrainPlan, Outcome]):
-    """Moves all tasks off one agent, and keeps new ones from starting there."""
+    """Moves all tasks off one agent, and keeps new tasks from starting there."""
 
     host: Host
     timeout: float = TIMEOUT
@@ -47,6 +47,9 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
         return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
 
     def impact(self, plan: DrainPlan, context: ClusterReader) -> Impact:
+        """Announce the apps that will lose tasks without a replacement, so that they are not expected to keep
+        working.
+        """
         return Impact(interrupted=plan.moves.killed)
 
     def apply(self, plan: DrainPlan, context: ClusterWriter) -> Outcome:
@@ -85,7 +88,9 @@ def find_agent(cluster: Cluster, name: str) -> Host:
 
 
 def find_drained_hosts(context: ClusterReader) -> dict[str, str]:
-    """Return the deactivated agents, as a mapping from the hostname that the master knows to the inventory's name."""
+    """Return the deactivated agents. Each key is an agent's hostname in Mesos, and its value is the name in the
+    inventory.
+    """
     with context.apis() as apis:
         drained = [agent for agent in apis.master().agents() if agent.deactivated]
     return {
@@ -102,7 +107,8 @@ def open_drain(
 ) -> Iterator[Drain]:
     """Connect to the master and to Marathon, and provide a `Drain` for this host.
 
-    Unless `waits_for_room` is set, the drain kills tasks for which no other agent has room.
+    `waits_for_room` decides what happens to a task if no other agent has room for it. If it is true, the drain waits
+    for free resources. Otherwise the task is killed.
     """
     with context.apis() as apis:
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
@@ -112,7 +118,7 @@ def open_drain(
 def move_tasks(
     context: ClusterWriter, host: Host, confirmed: drain_plan.Moves, timeout: float, *, waits_for_room: bool = True
 ) -> None:
-    """Carry out the moves that the operator has confirmed, and report and record each change."""
+    """Carry out the moves that the operator has confirmed. Each change is printed, and recorded for the audit log."""
 
     def report_change(change: str) -> None:
         context.record_change(change, host.name)

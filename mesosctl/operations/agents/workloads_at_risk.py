@@ -1,8 +1,8 @@
 """Finds the tasks and persistent volumes on the hosts that an operation, such as `reset`, is about to empty.
 
-The operation shows them to the operator before it asks for confirmation. The result for one host is a `Holdings`: its
-tasks, its volumes, and its "trash", where the data of destroyed volumes is kept for a while. `apis.trash()` is the
-client that asks the agents for all three.
+The operation shows the result to the operator before asking for confirmation. A `Holdings` lists one host's tasks, its
+volumes, and its "trash", where the data of destroyed volumes is kept for a while. The client `apis.trash()` fetches all
+three lists from the agents, despite its name.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from mesosctl.tasks.mesos.service import AGENT, work_dir
 
 
 def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
-    """Return the tasks and volumes of each selected host that could be reached.
+    """Return the tasks, volumes and trash of each selected host that could be reached.
 
     Running agents are asked through their API. If an agent is stopped or does not answer, the result comes from the
-    facts that were gathered about its work directory.
+    host's "facts", which were gathered over SSH and list the paths in the agent's work directory.
     """
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
     agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in facts)
@@ -41,10 +41,11 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
         report = reports.get(name)
         if report is None or report.error:
             report = _read_holdings_from_facts(name, host_facts, report.error if report else None)
-        # An agent without a trash does not know about the data that volume imports have set aside on its disk.
+        # Importing a volume moves the volume's old data into a trash folder on the disk. An agent that lacks the trash
+        # feature does not report that folder, so take it from the facts.
         elif not cluster.can(Capability.TRASH):
             report = replace(report, trash=_read_holdings_from_facts(name, host_facts, None).trash)
-        # Prefer the work directory that is configured on the host to the one in the inventory.
+        # Prefer the work directory that is configured on the host, and fall back to the inventory's setting.
         configured = work_dir(host_facts.mesos.agent)  # a tuple with one path or none
         directory = configured[0] if configured else cluster.agent(cluster.host(name)).work_dir
         holdings.append(replace(report, work_dir=directory))
@@ -52,9 +53,9 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
 
 
 def _read_holdings_from_facts(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
-    """Return a host's tasks and volumes as far as the paths in its work directory reveal them.
+    """Return a host's tasks, volumes and trash, as far as the paths in its work directory reveal them.
 
-    `error` says why the agent could not be asked, if it was tried.
+    `error` is the failure of the request to the agent, or None if no request has failed.
     """
 
     def make_volume(path: str, *, trashed: bool) -> StoredVolume:

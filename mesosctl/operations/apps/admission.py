@@ -1,9 +1,11 @@
 """Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
 
-The result is a `Verdict`, and each problem in it is a `Finding`. There are three kinds: refusals, probable mistakes
-that the user can override with `--accept CODE`, and warnings. The rules live in Marathon and in
-`shared.marathon_model`, not here. If a Marathon has no dry run (Apache's, and ours before 0.4), the same checks are run
-locally as far as possible.
+The result is a `Verdict`, which lists three kinds of `Finding`. `refusals` always stop the command. `mistakes` are
+probably wrong, and stop the command unless the user passes `--accept CODE`. `warnings` are only printed. The rules are
+in Marathon and in `shared.marathon_model`, not here.
+
+mesosctl ships its own implementation of Marathon, which has had a dry run since version 0.4. The original Marathon has
+no dry run. Without a dry run, the same checks are made locally as far as possible.
 """
 
 from __future__ import annotations
@@ -36,7 +38,9 @@ _LOST_FIELD_CODES = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
 
 
 def fetch_verdict(connection: ClusterConnection, change: Change) -> Verdict:
-    """Return Marathon's verdict on a change, or one from local checks if this Marathon has no dry run."""
+    """Return the result of Marathon's dry run of a change. If this Marathon has no dry run, check the change
+    locally.
+    """
     return connection.marathon.verdict(change) or _compute_verdict_locally(connection, change)
 
 
@@ -49,14 +53,14 @@ def make_change(definitions: Sequence[Spec], *, force: bool, partial: bool = Fal
 def make_refusal_error(
     verdict: Verdict, accepted: Collection[str] = (), sources: Mapping[str, str] | None = None, *, command: str
 ) -> MesosctlError | None:
-    """Return the error with which this verdict ends a command, or None if the command may go on.
+    """Return the error that this verdict calls for, or None if the command may go on.
 
-    `accepted` has the codes of the mistakes that the user accepts. `sources` maps each id to the file that defines it.
-    `command` is the command for which the message suggests `--accept`.
+    `accepted` has the codes that the user gave to `--accept`. `sources` maps the id of each app, pod or job to the file
+    that defines it. The message suggests adding `--accept` to the mesosctl command `command`.
     """
     mistakes = verdict.list_unaccepted_mistakes(tuple(accepted))
     has_misspelt_field = any(mistake.code == Code.UNKNOWN_FIELD for mistake in mistakes)
-    # A misspelt field often causes the refusal, so the field is reported instead of the refusal.
+    # A misspelt field is often the cause of a refusal, so report the field instead of the refusal.
     if verdict.refusals and not has_misspelt_field:
         return _choose_refusal_error(verdict.refusals, sources or {})
 
@@ -71,17 +75,17 @@ def make_refusal_error(
 def list_known_unserved(verdict: Verdict) -> frozenset[str]:
     """Return the ids of the apps whose labels ask for something, such as a URL, that the cluster will not serve.
 
-    The user has accepted that problem, either now or in an earlier command.
+    If the command goes on, the user has accepted this problem, either with `--accept` now or in an earlier command.
     """
     findings = (*verdict.mistakes, *verdict.warnings)
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
 
 
 def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
-    """Return the warnings about fields that Marathon ignores or drops in an unchanged definition.
+    """Return the warnings about fields that Marathon ignores or drops.
 
-    These warnings do not stop the command, but the app does not do what its file says. Warnings whose codes are in
-    `accepted` are omitted.
+    Such a field is only a warning if its definition has not changed. The warning does not stop the command, but it
+    means that the app does not do what its file says. Warnings whose codes are in `accepted` are omitted.
     """
     return tuple(
         finding for finding in verdict.warnings if finding.code in _LOST_FIELD_CODES and finding.code not in accepted
@@ -89,9 +93,9 @@ def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Findi
 
 
 def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
-    """Return the findings that may leave an app's clients without their data.
+    """Return the findings which mean that an app may not find its data, such as a volume that starts empty.
 
-    The command repeats them in its result, because few people read the top of a log.
+    The command prints these findings again at the end of its output, where they are less likely to be overlooked.
     """
     codes = (Code.UNPINNED_HOST_PATH, Code.EMPTY_VOLUME, Code.SPLIT_DATA)
     return tuple(finding for finding in (*verdict.mistakes, *verdict.warnings) if finding.code in codes)
@@ -114,7 +118,8 @@ def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Ve
 def _choose_refusal_error(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:
     """Return the error for Marathon's refusals.
 
-    An invalid definition is reported before a lock, because waiting for the other deployment would not fix it.
+    If a definition is invalid and another deployment also locks the app, report the invalid definition. Waiting for the
+    other deployment would not fix the definition.
     """
     invalid = [finding for finding in refusals if finding.status != HTTPStatus.CONFLICT]
     if invalid:
@@ -167,7 +172,7 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
     changed = {effect.id for effect in verdict.consequences if effect.action != "none"}
 
     refusals = list(verdict.refusals)
-    # `setup` is None for a Marathon that is not ours, whose features are unknown.
+    # `setup` is None unless this is mesosctl's own Marathon. The features of other implementations are unknown.
     if setup:
         for definition in (*change.apps, *change.pods):
             if definition["id"] in changed:
@@ -186,29 +191,31 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
 def _fetch_setup(marathon: MarathonClient) -> Setup | None:
     """Return the settings that decide which definitions a Marathon accepts.
 
-    Return None unless it is the Marathon that mesosctl ships, because only its rules are known here.
+    Return None unless this is the Marathon that mesosctl ships, because the rules of other Marathons are not known
+    here.
     """
     info = marathon.cached_info()
     if info.buildref != BUNDLED_BUILDREF:
         return None
     if info.setup is not None:
         return msgspec.convert(info.setup, Setup)
-    # Our first release does not report all of these settings, so assume the most permissive values for the others.
+    # The first version of mesosctl's Marathon does not report `setup`. Use the few settings in its `config`, and assume
+    # the most permissive values for the rest.
     return Setup("default", info.config.features, info.config.mesos_role or "*", apache_mesos=True)
 
 
 def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> list[Finding]:
-    """Return refusals for secrets and resource limits in a definition that an earlier release of our Marathon cannot
-    provide.
-    """
+    """Return refusals for a definition's secrets and resource limits if this older Marathon cannot provide them."""
     violations: list[Violation] = []
-    # If parsing fails, either `preview_change` has refused the definition already, or the definition is partial.
+    # A definition that cannot be parsed is skipped. Either `preview_change` has already refused it, or it is a partial
+    # update, which lacks required fields.
     with suppress(ModelError):
         spec: RunSpec = parse_pod(definition) if specs.is_pod(definition) else parse_app(definition)
         if spec.secrets:
             violations += find_unusable_secrets(marathon, spec)
         parts = spec.containers if isinstance(spec, Pod) else (spec,)
-        # Only our first release reports no `setup`.
+        # The first version of mesosctl's Marathon ignores resource limits. It is the only version that reports no
+        # `setup`.
         if marathon.cached_info().setup is None and any(part.resourceLimits for part in parts):
             violations.append(
                 Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first")

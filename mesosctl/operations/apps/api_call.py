@@ -1,6 +1,6 @@
 """Builds a raw HTTP request to the Mesos master or Marathon from the path, method and headers that a user gives.
 
-It also decides which of the two servers gets the request, and whether the request may change the cluster.
+This module also decides which of the two servers gets the request, and whether the request may change the cluster.
 """
 
 from __future__ import annotations
@@ -48,8 +48,10 @@ class ApiCall:
 
     @property
     def changes(self) -> bool:
-        """Whether the request may change the cluster. A call to `/api/v1` whose type cannot be read counts as a
-        change.
+        """Whether the request may change the cluster.
+
+        Every call to Mesos' `/api/v1` is a POST, so the `type` in its JSON body decides. If the type cannot be read,
+        the call counts as a change.
         """
         if self.method in ("GET", "HEAD", "OPTIONS"):
             # Despite its method, a GET of this path changes the server's log level.
@@ -63,7 +65,7 @@ class ApiCall:
 def build_api_call(path: str, method: str | None, body: bytes | None, headers: Sequence[str]) -> ApiCall:
     """Build a request from the user's arguments, or raise UsageError.
 
-    Each of `headers` has the form `NAME: VALUE`. They override the defaults for Accept and Content-Type.
+    Each of `headers` has the form `NAME: VALUE`. These headers override the defaults for Accept and Content-Type.
     """
     if re.match(r"(\w+:)?//", path):
         raise UsageError(
@@ -92,8 +94,8 @@ def build_api_call(path: str, method: str | None, body: bytes | None, headers: S
 def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
     """Return the server for a request: a responding Marathon, or the leading master.
 
-    `to` is `marathon` or `master`. If it is None, the request's path decides. Raise MesosctlError if the server cannot
-    be reached, or would leak the user's password to an agent.
+    `to` is "marathon" or "master". If `to` is None, the request's path decides. Raises MesosctlError if the server
+    cannot be reached, or if the master would forward the user's password to an agent.
     """
     if (to or call.server) == "marathon":
         return connection.marathon.find_responding_server()

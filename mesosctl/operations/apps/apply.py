@@ -1,7 +1,8 @@
 """Implements `mesosctl app apply`, which makes Marathon's apps, pods, groups and jobs match the user's files.
 
-It deploys the changed apps and pods as one "release", which is rolled back if it fails. Then it stores the jobs. With
-`--prune`, it finally destroys the apps and pods in the given groups that the files no longer define.
+The command deploys the changed apps and pods together as one "release", and rolls the release back if it fails. Then
+the command stores the jobs. With `--prune`, it finally destroys the apps and pods that the files no longer define, but
+only within the given groups.
 """
 
 from __future__ import annotations
@@ -34,8 +35,9 @@ from mesosctl.support.frozen import frozen
 class ApplyPlan(ReleasePlan):
     pruned_groups: tuple[str, ...] = ()
     jobs: JobsPlan | None = None
-    """The plan for the jobs, if the files define any. Jobs are stored only after the release has succeeded, because
-    they often need the release's apps.
+    """The plan for the jobs, or None if the files define no job.
+
+    Jobs are stored only after the release has succeeded, because they often need the release's apps.
     """
 
 
@@ -58,15 +60,18 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     rolls_back: bool = True
     prunes: bool = False
     pruned_groups: Sequence[str] = ()
-    """The groups to prune. If it is empty, `--prune` applies to the groups that the files define."""
+    """The values of `--group`. If there are no values, `--prune` applies to the groups that the files define."""
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes of the probable mistakes that the user overrides with `--accept`."""
+    """The values of `--accept`. Each is the code of a probable mistake in a definition, which would stop the
+    command.
+    """
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
         """Compare the files with Marathon's definitions, and return what to create, update and destroy."""
         groups_to_prune = self._find_groups_to_prune()
-        # `tree.specs` has the apps and pods in the files, and `tree.present` has everything that Marathon has stored.
+        # Both `tree.specs` and `tree.present` map ids to definitions. `specs` has the apps and pods in the files, and
+        # `present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
             _plan_replacement(tree.present[id].body, member) if id in tree.present else plan_creation(member)
@@ -82,8 +87,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         plan = ApplyPlan(
             changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune)
         )
-        # Add the result of Marathon's dry run, and divide the changes into waves that are deployed in order of
-        # dependency.
+        # Have Marathon validate the `desired` changes in a dry run. Then divide the changes into waves, so that each
+        # app is deployed after the apps that it depends on.
         plan = complete_plan(
             plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
         )
@@ -124,10 +129,10 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")
 
     def _find_groups_to_prune(self) -> list[str]:
-        """Return the groups in which `--prune` may destroy apps: those given with `--group`, or else those in the
-        files.
+        """Return the groups in which `--prune` may destroy apps.
 
-        Raise UsageError if there is no such group, or if the files define nothing in one of them. The user has then
+        These are the groups given with `--group`, or by default the groups that the files define. Raises UsageError if
+        there is no group to prune, or if the files define nothing inside one of the groups. In that case the user has
         probably given the wrong files.
         """
         if self.pruned_groups and not self.prunes:
@@ -155,13 +160,16 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
 
 
 def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
-    """Return the change from an app's or a pod's stored definition to the one in its file: an update, a scaling, or
-    none.
+    """Return the change that turns the stored definition `before` into the `definition` from a file.
+
+    The change is an update, a change of only the instance count, or no change at all.
     """
     from_file = specs.build_replacement(before, definition.body)
-    # A rollback never removes or shrinks a volume. Keep what it has left, even if the file does not have it.
+    # A rollback never removes or shrinks a volume, so the stored app may have volumes that its file lacks. Keep those
+    # volumes.
     after = with_volumes_of_rollbacks(from_file, before)
-    # The labels that mesosctl itself adds do not count as a change by the user.
+    # The labels that mesosctl itself adds do not count as a change by the user. `whole` means that the new definition
+    # replaces the old one entirely, instead of being merged into it.
     change = compare_specs(_strip_own_labels(before), _strip_own_labels(after), whole=True)
 
     kind = change.kind
@@ -171,8 +179,8 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
         if not other_differences:
             kind = ChangeKind.SCALE
     elif specs.is_suspended_by_rollback(before):
-        # A rollback has scaled the app to zero and marked it with a label. Nothing differs, so the file asks for zero
-        # instances too. A request is still needed to remove that label.
+        # A rollback has scaled the app to zero and marked it with a label. The comparison found no difference, so the
+        # file asks for zero instances too. A request is still needed to remove the label.
         kind = ChangeKind.SCALE
 
     # Changing only mesosctl's own labels would restart the app, so keep them unless the app is updated anyway.
@@ -183,7 +191,9 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
 
 
 def _describe_kept_volumes(tree: DesiredTree) -> Iterator[str]:
-    """Yield warnings about volumes that an app keeps although its file lacks them, or gives them a smaller size."""
+    """Yield a warning for each volume that an app keeps although its file omits the volume or declares a smaller
+    size.
+    """
     for id, member in tree.specs.items():
         if id in tree.present:
             yield from describe_beyond_file(member.body, tree.present[id].body)

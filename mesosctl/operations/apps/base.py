@@ -1,7 +1,8 @@
 """Defines the interface of an operation on Marathon, such as a deployment, a rollback, or a change of a job or secret.
 
-Such an operation needs only credentials for Marathon, and no inventory, SSH access or lock on the hosts. It neither
-prints nor asks anything. Its plan, its events and its outcome are data, which `cli.perform` shows to the user.
+Such an operation needs only credentials for Marathon. It needs no inventory, no SSH access and no lock on the hosts. An
+operation neither prints nor asks anything. Its plan, its events and its outcome are data, which `cli.perform` shows to
+the user.
 """
 
 from __future__ import annotations
@@ -20,14 +21,18 @@ class MarathonPlan:
     """What an operation will do. Operations add fields of their own, with `@frozen(kw_only=True)`."""
 
     pending: bool = True
-    """Whether the operation would change anything. It is applied in either case, since it may have to wait for apps."""
+    """Whether the operation would change anything.
+
+    `apply` is called even if nothing would change, because the operation may still have to wait until the apps are
+    ready.
+    """
     question: str = ""
     """What the user has to confirm; "" if the operation needs no confirmation."""
     refusal: MesosctlError | None = None
     """The error that forbids the operation, if any.
 
-    It is returned here instead of being raised, so that the plan can be shown first. Both a dry run and a real run then
-    end with this error.
+    The error is stored here instead of being raised, so that the plan can be shown first. Both a dry run and a real run
+    then end with this error.
     """
 
 
@@ -47,5 +52,5 @@ class MarathonOperation(ABC, Generic[P, E, R]):
     def apply(self, plan: P, connection: ClusterConnection, emit: Callable[[E], None]) -> R:
         """Carry out the plan, and report progress through `emit`.
 
-        If it raises MesosctlError, the events show how far it got.
+        If this method raises MesosctlError, the events emitted so far show what has been done.
         """

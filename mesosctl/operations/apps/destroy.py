@@ -24,7 +24,7 @@ class DestroyTarget:
 
     id: str
     contents: tuple[Spec, ...]
-    """The definition of the app or pod itself, or those of all apps and pods in the group."""
+    """The definition of the app or pod itself. For a group, the definitions of all apps and pods in the group."""
 
 
 @frozen(kw_only=True)
@@ -35,7 +35,10 @@ class DestroyPlan(AppsPlan):
 
 @dataclass(frozen=True, kw_only=True)
 class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
-    """The operation behind `app destroy`. `names` are the ids of groups if `are_groups`, and else of apps and pods."""
+    """The operation behind `app destroy`.
+
+    `names` are the ids of apps and pods, or the ids of groups if `are_groups` is true.
+    """
 
     names: Sequence[str]
     are_groups: bool = False
@@ -56,7 +59,9 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             question=f"Destroy {', '.join(doomed or ids)}?",
         )
 
-        # A deployment that is still trying to start these apps for the first time is overridden without `--force`.
+        # Marathon refuses to destroy an app while a deployment locks it. Override the lock even without `--force` if
+        # the deployment is only trying to start the app for the first time. That deployment must affect only the apps
+        # given as `among`, which are being destroyed anyway.
         force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
         return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
 
@@ -75,6 +80,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
     def _fetch_contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
+        """Return the definition of the app or pod `id`, or the definitions of all apps and pods in the group `id`."""
         if not self.are_groups:
             return (find(connection, id).spec,)
         return tuple(

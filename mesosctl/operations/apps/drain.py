@@ -1,11 +1,11 @@
 """Drains a Mesos agent: moves its apps and pods to other agents, so that its host can be stopped.
 
 Replacements start before anything is killed. First the agent stops getting new tasks. Then each app is scaled up by the
-number of instances that it has on this agent. Once the new instances are ready, the old ones are killed and the app is
-scaled back. Whatever cannot move is killed at the end, when the master drains the agent.
+number of instances that it has on this agent. Once the new instances are ready, the old instances are killed and the
+app is scaled back. Whatever cannot move is killed at the end, by the master's own drain call.
 
 The original instance counts are saved in a file on the machine that runs mesosctl, so that an interrupted drain can be
-resumed or undone.
+resumed or undone. The `Moves` of a drain are its plan, with one `Move` for each app or pod on the agent.
 """
 
 from __future__ import annotations
@@ -41,7 +41,8 @@ class Drain:
     """The drain of one host. Each step can be repeated, so an interrupted drain can be run again.
 
     `marathon` is None in a cluster without Marathon. `timeout` is in seconds, and applies to each wait separately.
-    Unless `waits_for_room` is set, tasks for which no other agent has room are killed.
+    `waits_for_room` decides what happens to a task if no other agent has room for it: the drain either waits for free
+    resources, or kills the task.
     """
 
     def __init__(
@@ -73,14 +74,18 @@ class Drain:
         return self._fetch_workloads()
 
     def plan(self, successor: str = "") -> Moves:
-        """Return what a drain would do now, or after a host named `successor` has joined with the same settings."""
+        """Return what a drain would do now.
+
+        If `successor` is given, plan as if a new agent with that host name, and with this agent's resources and
+        attributes, had already joined.
+        """
         return self._make_plan(self._fetch_workloads(), successor)
 
     def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `tell` is called with progress messages.
 
         `confirmed` is the plan that the operator has seen. An app loses a task without a replacement only if that plan
-        said so. If the drain cannot continue, it raises MesosctlError, and the apps keep running.
+        said so. If the drain cannot continue, this method raises MesosctlError, and the apps keep running.
         """
         self._refuse_concurrent(confirmed)
         self._wait_for_deployments(confirmed.agent, tell)
@@ -135,9 +140,9 @@ class Drain:
         return Moves(agent, moves, other_frameworks, self._list_job_runs(agent))
 
     def _list_down_agents(self, agents: Sequence[Agent]) -> list[str]:
-        """Return the inventory's other agent hosts whose agents are down.
+        """Return the names of the inventory's other agent hosts whose agents are down.
 
-        A deactivated agent does not count, because the master reports a drained agent as inactive too.
+        The master reports a deliberately drained agent as inactive too. So a deactivated agent is not considered down.
         """
         responding = [agent for agent in agents if agent.connected or agent.deactivated]
         others = (host for host in self._cluster.with_role(Role.AGENT) if host.name != self._host.name)
@@ -147,9 +152,9 @@ class Drain:
         return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()
 
     def _refuse_concurrent(self, plan: Moves) -> None:
-        """Raise RefusedError if another unfinished drain has scaled up one of this plan's apps.
+        """Raise RefusedError if the unfinished drain of another host has scaled up one of this plan's apps.
 
-        This drain would mistake that app's temporary instance count for the original one.
+        Otherwise this drain would mistake the app's temporary instance count for its original count.
         """
         apps = {move.app for move in plan.moves}
         for other in self._cluster.hosts:
@@ -161,14 +166,15 @@ class Drain:
                 )
 
     def _wait_for_deployments(self, agent: Agent, tell: Callable[[str], None]) -> None:
-        """Wait until no app on the agent is being deployed, except for those that this drain has scaled up.
+        """Wait until no app on the agent is being deployed. Apps that this drain itself has scaled up are ignored.
 
         Scaling an app would cancel its deployment, and that deployment may still need this agent.
         """
 
         def list_deploying(current: Workloads) -> list[str]:
             scaled_up = self._read_original_counts(current)
-            # `actions` is empty unless a deployment affects the app, and `on` returns its instances on the agent.
+            # `app.actions` is empty unless the app is being deployed. `app.on(agent)` returns its instances on the
+            # agent.
             return [id for id, app in current.items() if app.actions and app.on(agent) and id not in scaled_up]
 
         if ids := list_deploying(self._fetch_workloads()):
@@ -180,7 +186,8 @@ class Drain:
     def _move_instances(
         self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]
     ) -> None:
-        """Scale the apps up, kill their old tasks once the replacements are ready, and scale them back."""
+        """Scale the apps up, kill their old tasks once the replacements are ready, and scale the apps back."""
+        # `move.replaced` lists the old tasks that get a replacement, and `move.instances` is the app's original count.
         moving = [move for move in plan.moves if move.replaced]
         original_counts = self._read_original_counts(current) | {move.app: move.instances for move in moving}
         scaled_up_counts = {move.app: move.instances + len(move.replaced) for move in moving}
@@ -228,8 +235,9 @@ class Drain:
         self._counts_file.unlink(missing_ok=True)
 
     def _wait_for_jobs(self, agent: Agent, tell: Callable[[str], None]) -> None:
-        """Give the job runs on the agent time to finish, because they cannot move. After the timeout, the drain goes
-        on.
+        """Give the jobs that run on the agent time to finish, because jobs cannot move.
+
+        After the timeout the drain goes on, and the jobs are killed with the remaining tasks.
         """
         if runs := self._list_job_runs(agent):
             tell(f"waiting up to {self._timeout:g} s for {', '.join(map(str, runs))}")
@@ -242,7 +250,8 @@ class Drain:
         self._master.drain(agent)
 
         def is_drained() -> bool:
-            # After an election the new leader does not list the agent until it has registered again.
+            # If the leading master changes, the new leader does not list the agent until the agent has registered
+            # again.
             listed = self._master.find(self._host)
             return listed is not None and listed.state == "DRAINED"
 
@@ -253,8 +262,8 @@ class Drain:
     def _read_original_counts(self, current: Workloads) -> dict[str, int]:
         """Return the original instance count of each app that this drain has scaled up.
 
-        An app is omitted if its current count shows that it has been scaled back, or that someone else has scaled it
-        since.
+        An app is omitted unless its current count is above the original count and at most the temporary count. Any
+        other count means that the app has been scaled back, or that someone else has scaled it.
         """
         counts = _read_saved_counts(self._counts_file).items()
         return {
@@ -264,7 +273,9 @@ class Drain:
         }
 
     def _poll_workloads(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
-        """Poll the apps and pods until `condition` is true for them, and return them. Return None after the timeout."""
+        """Poll the state of the apps and pods until `condition` is true, and return that state. Return None on
+        timeout.
+        """
         current: Workloads = {}
 
         def holds_now() -> bool:
@@ -286,19 +297,21 @@ class Drain:
 
 
 def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
-    """Return, for each app that a drain has scaled up, its original instance count and the temporary one."""
+    """Return the original and the temporary instance count of each app that a drain has scaled up."""
     try:
         counts = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    # The file may have only the original count of an app. Then assume the highest temporary count, which is twice that.
+    # An entry may be a single number, the original count. In that case assume the highest possible temporary count: a
+    # drain at most doubles an app.
     return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
 
 
 def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
     """Return whether enough instances of an app are ready on other agents.
 
-    Tasks on the drained agent do not count, because they may be unhealthy, and may be the reason for the drain.
+    Tasks on the drained agent do not count, because they may be unhealthy, which may be the very reason for the drain.
+    `move.elsewhere` is the number of instances that the plan expects on other agents.
     """
     if (workload := current.get(move.app)) is None:
         return True

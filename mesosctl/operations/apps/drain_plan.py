@@ -1,7 +1,7 @@
-"""Plans the drain of a Mesos agent: which instances can be replaced on other agents first, and why the others cannot.
+"""Plans the drain of a Mesos agent: which instances can be replaced on other agents before they are killed.
 
-It simulates Marathon's placement with the agents' free resources and the apps' constraints, and changes nothing.
-`drain.py` carries out the plan. A "workload" is an app or a pod.
+This module simulates Marathon's placement with the agents' free resources and the apps' constraints, and changes
+nothing. `drain.py` carries out the plan. A "workload" is an app or a pod. "Room" means free resources.
 """
 
 from __future__ import annotations
@@ -24,19 +24,19 @@ class Move:
 
     app: str
     tasks: tuple[str, ...]
-    """The ids of its tasks on the agent."""
+    """The ids of the app's tasks on the agent."""
     instances: int
-    """Its instance count before and after the drain."""
+    """The app's instance count before and after the drain."""
     killed: int = 0
     """How many of the tasks are killed before they have a replacement."""
     reason: str = ""
-    """Why the `killed` tasks get no replacement first."""
+    """Why the `killed` tasks cannot be replaced before they are killed."""
     waits: str = ""
-    """What the drain will probably have to wait for."""
+    """A message that says what the drain will probably have to wait for, or ""."""
     elsewhere: int = 0
     """How many instances must be ready on other agents before tasks are killed."""
     is_pinned: bool = False
-    """Whether the tasks could not be replaced first even with unlimited room, as with a local volume."""
+    """Whether the tasks are tied to this agent, for example by a local volume, so that no amount of room would help."""
 
     @property
     def replaced(self) -> tuple[str, ...]:
@@ -51,11 +51,14 @@ class Moves:
     agent: Agent
     moves: tuple[Move, ...]
     others: tuple[str, ...]
-    """The names of the frameworks other than Marathon that have tasks on the agent. Their tasks are killed, and each
-    framework decides for itself whether to replace them.
+    """The names of the frameworks other than Marathon that have tasks on the agent.
+
+    Their tasks are killed, and each framework decides for itself whether to replace its tasks.
     """
     runs: tuple[ActiveRun, ...] = ()
-    """The job runs on the agent. They cannot move, so the drain waits for them, and kills them after its timeout."""
+    """The jobs that are running on the agent. Jobs cannot move, so the drain waits for them, and kills them on
+    timeout.
+    """
 
     @property
     def killed(self) -> set[str]:
@@ -79,13 +82,14 @@ def plan_moves(
     together_with: Sequence[Agent] = (),
     silent: Sequence[str] = (),
 ) -> tuple[Move, ...]:
-    """Return a `Move` for each app and pod on `agent`, or on the agents that are drained `together_with` it.
+    """Return a `Move` for each app and pod on `agent`, or on the agents in `together_with`, which are drained too.
 
-    `original` has the original instance counts of the apps that an interrupted drain has scaled up. Unless the drain
-    `waits_for_room`, tasks for which no other agent has room are killed.
+    `original` has the original instance counts of the apps that an interrupted drain has scaled up.
 
-    `silent` lists the inventory's other hosts whose agents are down. These agents may come back, so if no other agent
-    could take the tasks, the drain waits for them as it would wait for room.
+    If no other agent has room for a task, the drain waits if `waits_for_room` is true, and otherwise kills the task.
+
+    `silent` lists the inventory's other hosts whose agents are down. These agents may come back. So if no other agent
+    is available, the drain waits for them in the same way as it waits for room.
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
@@ -99,7 +103,8 @@ def plan_moves(
         instance_count = original.get(workload.id, workload.wanted)
         staying_count = len(workload.active) - len(leaving_instances)
         if workload.is_resident:
-            # Each instance has a persistent volume with its own data, so none is surplus and all need a replacement.
+            # Each instance of a resident app has a persistent volume with its own data. So every leaving instance needs
+            # a replacement, even if the app has more instances than it should.
             needed_replacements = len(leaving_instances)
         else:
             needed_replacements = max(0, min(len(leaving_instances), instance_count - staying_count))
@@ -116,7 +121,7 @@ def plan_moves(
             replaceable, reason = needed_replacements, ""
             waits = f"no other agent is responding ({host_list(silent, 60)})"
 
-        # An app in `original` is being deployed by this drain itself.
+        # An app in `original` is being deployed by this drain itself, so that deployment is no obstacle.
         is_deploying = bool(workload.actions)
         if is_deploying and workload.id not in original:
             waits = "its deployment has to finish first"
@@ -148,11 +153,11 @@ def _place_replacements(
 ) -> tuple[int, str, str]:
     """Simulate how Marathon would place `needed` replacements of an app or a pod.
 
-    Return three values: how many replacements can start, why the rest cannot, and which free resources the drain will
-    have to wait for. Either text may be "".
+    Return three values: how many replacements can start, why the rest cannot start, and a message about the resources
+    that the drain will have to wait for. Either text may be "".
 
-    `placed` has the agent of each instance. Instances on the drained agent count too, because they still run. The
-    replacements are appended to `placed`, and their resources are subtracted from `free`.
+    `occupied_agents` has the agent of each running instance, including the instances on the drained agent. The agent of
+    each replacement is appended to that list, and the replacement's resources are subtracted from `free`.
     """
     why_pinned = requirements.why_pinned(workload)
     if needed and (why_pinned or not candidates):
@@ -181,7 +186,7 @@ def _place_replacements(
 
 
 def make_successor(agent: Agent, hostname: str) -> Agent:
-    """Return an empty agent that has not joined yet, with the same attributes and resources as `agent`."""
+    """Return a simulated new agent without tasks, which has the same attributes and resources as `agent`."""
     return Agent(
         id=hostname,
         hostname=hostname,

@@ -24,13 +24,13 @@ class RollbackResult(StrEnum):
 
     RESTORED = "restored"
     DESTROYED = "destroyed"
-    """It was new, so it was destroyed."""
+    """The app was new, so it was destroyed."""
     SUSPENDED = "suspended"
-    """It was new, but has persistent volumes, so it was only scaled to zero."""
+    """The app was new, but has persistent volumes, so it was only scaled to zero."""
     KEPT = "kept"
-    """It was left alone, because the release gave it persistent volumes, which a rollback would delete."""
+    """The app was left alone, because the release added persistent volumes, and a rollback would delete them."""
     SUPERSEDED = "superseded"
-    """It was left alone, because someone else has changed it since."""
+    """The app was left alone, because someone else has changed it since the release."""
 
 
 class Reached(StrEnum):
@@ -71,6 +71,8 @@ class WatchBegan:
 
 @frozen(kw_only=True)
 class WatchEnded:
+    """The wait that `WatchBegan` announced is over."""
+
     succeeded: bool
 
 
@@ -84,6 +86,8 @@ class CrashOutput:
 
 @frozen(kw_only=True)
 class ReleaseHasFailed:
+    """The release has failed. `text` is the message for the user."""
+
     text: str
     id: str = ""
     """The app or pod that caused the failure, if a single one did."""
@@ -92,12 +96,16 @@ class ReleaseHasFailed:
 
 @frozen(kw_only=True)
 class RollbackBegan:
+    """A failed release is being rolled back. `results` says what happens to each app and pod, by id."""
+
     results: Mapping[str, RollbackResult]
     secrets: tuple[SecretRollback, ...] = ()
 
 
 @frozen(kw_only=True)
 class RollbackEnded:
+    """The rollback is over. `is_complete` is false if the rollback has failed, or has left something in place."""
+
     is_complete: bool
     reports: tuple[AppReport, ...] = ()
 
@@ -111,15 +119,15 @@ class AppReport:
     state: AppState | None = None
     """None if the app or pod no longer exists."""
     addresses: tuple[str, ...] = ()
-    """The addresses at which this machine reaches the instances."""
+    """The addresses at which the machine that runs mesosctl can reach the instances."""
     access: AppAccess = AppAccess()
-    """The URLs and DNS names under which clients reach it, and whether they are served."""
+    """The URLs and DNS names under which clients reach the app, and whether each is being served."""
     doubts: tuple[str, ...] = ()
     """Reasons why the app may not work, other than problems with its URLs."""
 
     @property
     def works(self) -> bool:
-        """Whether it is known to run, and to be served at every URL that it asks for."""
+        """Whether the app is known to run, and to be served at every URL that its definition asks for."""
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
         return not (self.doubts or self.access.unserved or is_unconfirmed or lacks_certificate)
