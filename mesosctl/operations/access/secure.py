@@ -93,8 +93,10 @@ class Secure(Operation[SecurePlan, Rotated]):
         self.accepts_with = "secure --rotate" if rotate else "secure"
 
     def preconditions(self) -> Sequence[Precondition]:
-        whole = require_all_hosts_selected("a cluster is secured on all hosts at once")
-        return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, require_reachable()]
+        all_hosts_selected = require_all_hosts_selected("a cluster is secured on all hosts at once")
+        return (
+            [all_hosts_selected] if self.change is SecureChange.BOOTSTRAP else [all_hosts_selected, require_reachable()]
+        )
 
     def plan(self, context: ClusterReader) -> SecurePlan:
         """Plan the bootstrap, the rotation, or the switch to TLS and passwords.
@@ -184,9 +186,11 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
     return unrotated
 
 
-def uses_old_authority(stored: Vault | None) -> bool:
+def uses_old_authority(stored_vault: Vault | None) -> bool:
     """Return whether the servers still have certificates from the old CA, before a rotation or after its first step."""
-    return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
+    return stored_vault is not None and (
+        not stored_vault.rotating or stored_vault.generations[0] is not stored_vault.newest
+    )
 
 
 def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
@@ -195,9 +199,9 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
     There are three steps: accept the new secrets, use the new secrets, and drop the old secrets. Each step is first
     stored in the vault, and then applied to all hosts. With `pause`, stop after the first step.
     """
-    stored = vault.read(ClusterState(context.cluster.state_dir))
-    if not (stored and stored.rotating):
-        stored = vault.advance_rotation(context.cluster)
+    stored_vault = vault.read(ClusterState(context.cluster.state_dir))
+    if not (stored_vault and stored_vault.rotating):
+        stored_vault = vault.advance_rotation(context.cluster)
         context.record_change("certificate authority and passwords")
 
     while True:
@@ -206,11 +210,11 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
         _bootstrap(context)
         _update_zookeeper_acls(context.cluster)
         # A single generation means that the old secrets have been dropped, which is the last step.
-        if len(stored.generations) == 1:
+        if len(stored_vault.generations) == 1:
             break
-        if pause and uses_old_authority(stored):
+        if pause and uses_old_authority(stored_vault):
             return Rotated(is_paused=True)
-        stored = vault.advance_rotation(context.cluster)
+        stored_vault = vault.advance_rotation(context.cluster)
 
     vault.finish_rotation(context.cluster)
     # Update the record that the servers keep about the cluster. A plain `Events()` prints no progress.

@@ -113,21 +113,21 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
     # A resource's name may include a role, as in `mem(db)`. The agent measures the `DETECTED_RESOURCES`, such as `mem`,
     # by itself, unless its flags set them for any role.
-    declared = {name.partition("(")[0] for name in new_amounts}
-    still_detected = {name for name in DETECTED_RESOURCES if name not in declared}
+    declared_without_roles = {name.partition("(")[0] for name in new_amounts}
+    still_detected = {name for name in DETECTED_RESOURCES if name not in declared_without_roles}
 
     # Resources that the agent still detects are not compared. But setting only `mem(db)` turns off the detection of
     # unreserved `mem` too, and therefore also counts as a change of `mem`.
     names = (
         sorted({*old_amounts, *new_amounts, *DETECTED_RESOURCES} - still_detected) if old_amounts != new_amounts else []
     )
-    amounts: dict[str, str] = {}
+    changed_amounts: dict[str, str] = {}
     for name in names:
         if name not in old_amounts or old_amounts[name] != new_amounts.get(name):
-            amounts[name] = new_amounts.get(name, "")
+            changed_amounts[name] = new_amounts.get(name, "")
 
-    change = ChangedAgent(host, agent_identity.plan_reconfiguration(cluster, host, facts, flags), amounts)
-    return change if amounts or change.must_be_drained else None
+    change = ChangedAgent(host, agent_identity.plan_reconfiguration(cluster, host, facts, flags), changed_amounts)
+    return change if changed_amounts or change.must_be_drained else None
 
 
 def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:

@@ -74,15 +74,15 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         # `present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         desired = [
-            _plan_replacement(tree.present[id].body, member) if id in tree.present else plan_creation(member)
-            for id, member in tree.specs.items()
+            _plan_replacement(tree.present[id].body, definition) if id in tree.present else plan_creation(definition)
+            for id, definition in tree.specs.items()
         ]
 
         pruned: list[SpecChange] = []
-        for id, member in sorted(tree.present.items()):
-            is_obsolete = not member.is_group and id not in tree.specs
+        for id, definition in sorted(tree.present.items()):
+            is_obsolete = not definition.is_group and id not in tree.specs
             if is_obsolete and any(is_below(id, group) for group in groups_to_prune):
-                pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body))
+                pruned.append(SpecChange(id=id, kind=ChangeKind.DESTROY, before=definition.body))
 
         plan = ApplyPlan(
             changes=(*desired, *pruned), groups=tuple(tree.find_group_changes()), pruned_groups=tuple(groups_to_prune)

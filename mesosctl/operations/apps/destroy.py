@@ -63,6 +63,8 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         # the deployment is only trying to start the app for the first time. That deployment must affect only the apps
         # given as `among`, which are being destroyed anyway.
         force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
+
+        # Ask Marathon for a dry run of the removal, and add its result (the "verdict") to the plan.
         return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
 
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:

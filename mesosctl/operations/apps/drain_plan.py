@@ -109,33 +109,33 @@ def plan_moves(
         else:
             needed_replacements = max(0, min(len(leaving_instances), instance_count - staying_count))
 
-        placed = [node for instance in workload.active for node in agents if instance.is_on(node)]
-        replaceable, reason, waits = _place_replacements(
-            workload, needed_replacements, candidates, placed, free, waits_for_room
+        occupied_agents = [node for instance in workload.active for node in agents if instance.is_on(node)]
+        replaceable_count, kill_reason, wait_reason = _place_replacements(
+            workload, needed_replacements, candidates, occupied_agents, free, waits_for_room
         )
 
         why_pinned = requirements.why_pinned(workload)
-        only_silent_agents_remain = bool(silent) and not candidates
+        all_other_agents_are_down = bool(silent) and not candidates
         can_wait_for_agents = waits_for_room and not why_pinned
-        if needed_replacements and only_silent_agents_remain and can_wait_for_agents:
-            replaceable, reason = needed_replacements, ""
-            waits = f"no other agent is responding ({host_list(silent, 60)})"
+        if needed_replacements and all_other_agents_are_down and can_wait_for_agents:
+            replaceable_count, kill_reason = needed_replacements, ""
+            wait_reason = f"no other agent is responding ({host_list(silent, 60)})"
 
         # An app in `original` is being deployed by this drain itself, so that deployment is no obstacle.
         is_deploying = bool(workload.actions)
         if is_deploying and workload.id not in original:
-            waits = "its deployment has to finish first"
+            wait_reason = "its deployment has to finish first"
 
         tasks = tuple(instance.task for instance in leaving_instances)
-        elsewhere = min(instance_count, staying_count + replaceable)
+        elsewhere = min(instance_count, staying_count + replaceable_count)
         planned.append(
             Move(
                 app=workload.id,
                 tasks=tasks,
                 instances=instance_count,
-                killed=needed_replacements - replaceable,
-                reason=reason,
-                waits=waits,
+                killed=needed_replacements - replaceable_count,
+                reason=kill_reason,
+                waits=wait_reason,
                 elsewhere=elsewhere,
                 is_pinned=bool(why_pinned),
             )
@@ -147,7 +147,7 @@ def _place_replacements(
     workload: AppState,
     needed: int,
     candidates: Sequence[Agent],
-    placed: list[Agent],
+    occupied_agents: list[Agent],
     free: Mapping[str, dict[str, float]],
     waits_for_room: bool,
 ) -> tuple[int, str, str]:
@@ -163,26 +163,26 @@ def _place_replacements(
     if needed and (why_pinned or not candidates):
         return 0, why_pinned or "no other agent is available", ""
 
-    resources, waits = requirements.sum_resources(workload), ""
+    resources, wait_reason = requirements.sum_resources(workload), ""
     for count in range(needed):
-        allowed, constraints = allowed_agents(workload, candidates, placed)
+        allowed, constraints = allowed_agents(workload, candidates, occupied_agents)
         if not allowed:
             return (
                 count,
                 f"no other agent meets its constraints while it is running here: {', '.join(constraints)}",
-                waits,
+                wait_reason,
             )
 
         chosen = min(allowed, key=lambda agent: len(list_lacking_resources(resources, free[agent.id])))
         if short_of := list_lacking_resources(resources, free[chosen.id]):
-            waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
+            wait_reason = wait_reason or f"no other agent has enough free {' and '.join(short_of)}"
             if not waits_for_room:
-                return count, waits, ""
+                return count, wait_reason, ""
         else:
             for name, amount in resources.items():
                 free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
-        placed.append(chosen)
-    return needed, "", waits
+        occupied_agents.append(chosen)
+    return needed, "", wait_reason
 
 
 def make_successor(agent: Agent, hostname: str) -> Agent:
