@@ -1,7 +1,8 @@
-"""Expands and edits ranges of hosts, which list several hosts in one word of the inventory.
+"""Expands and edits ranges of hosts in the inventory.
 
-A range is written as `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included. Like the word
-for a single host, it may have a user and a port, as in `root@10.0.0.21-40:2222`.
+The inventory's lists of hosts consist of "words" such as `root@10.0.0.21:2222`. A word can stand for several hosts if
+it contains a range: `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included. A word with a
+range may also have a user and a port, as in `root@10.0.0.21-40:2222`.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from typing import NamedTuple
 from mesosctl.settings.kinds import Wrong
 
 MAX_HOSTS = 10_000
-"""The most hosts in a range or a list, so that a mistyped range is reported instead of filling the memory."""
+"""The largest number of hosts in a range or a list. Without a limit, a mistyped range could fill the memory."""
 
 NUMBER_RANGE = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
 _IPV4 = r"(?:[0-9]{1,3}\.){3}[0-9]{1,3}"
 _ADDRESS_RANGE = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
-"""Matches a range of IPv4 addresses that is the whole address in a word.
+"""Matches a range of IPv4 addresses, but not if the range is only part of a longer host name.
 
-It must begin the word or follow `=`, `@` or `/`, and must end the word or precede `:` or `/`.
+So the range must begin the word or follow `=`, `@` or `/`. It must also end the word or precede `:` or `/`.
 """
 
 
@@ -37,16 +38,19 @@ class _Range(NamedTuple):
 
 
 def expand(word: str) -> list[str]:
-    """Return a word for each host in a range, or `[word]` if it has no range. Raises `Wrong` for an invalid range."""
+    """Return a word for each host in a range, or `[word]` if the word has no range.
+
+    Raises `Wrong`, the exception for invalid inventory text, if the range is invalid.
+    """
     host_range = _parse(word)
     return [host_range.one(number) for number in host_range.numbers] if host_range else [word]
 
 
 def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
-    """Replace each host in `word` by the words that `change` returns for it, and return all resulting words.
+    """Replace each host in `word` by the words that `change` returns for that host, and return all resulting words.
 
-    `change` returns an empty list to remove a host. Consecutive hosts that it leaves unchanged stay together as a
-    range.
+    `change` returns an empty list to remove a host. Consecutive unchanged hosts stay together as a range. For example,
+    removing `n3` from `n[1:5]` gives `n[1:2]` and `n[4:5]`.
     """
     host_range = _parse(word)
     if not host_range:
@@ -117,5 +121,5 @@ def _parse_address_range(match: re.Match[str]) -> _Range:
 
 
 def _replace_match(match: re.Match[str], text: str) -> str:
-    """Return the searched word, with `text` in place of the matched part."""
+    """Return the whole word in which `match` was found, with `text` in place of the matched part."""
     return match.string[: match.start()] + text + match.string[match.end() :]

@@ -1,10 +1,11 @@
 """The basic *kinds*, or types, of values in an inventory: text, numbers, booleans, choices, lists and mappings.
 
-Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides its
-JSON Schema. It reports mistakes to a `SettingsReader`, at the node's `mark`, which is its line and column.
+Each key of the inventory is declared with a kind. The kind reads and validates the key's YAML node, and provides the
+key's JSON Schema. It reports a mistake with `reader.error`, passing the node's line and column (`node.mark`).
+`reader.error` returns the placeholder `INVALID`, which the kind returns instead of a value.
 
-The YAML parser leaves every scalar as text, and only the kind interprets it. So YAML's own conversions (`no` to false,
-`1:30` to 90, `010` to 8) never apply.
+The YAML parser leaves every scalar as text, and only the kind interprets that text. So YAML's own conversions (`no` to
+false, `1:30` to 90, `010` to 8) never apply.
 """
 
 from __future__ import annotations
@@ -25,8 +26,8 @@ _FALSE = frozenset(("false", "no", "off"))
 class Wrong(Exception):
     """The error that a parse function raises for an invalid text.
 
-    Without a `message`, the report says that the value is not what its kind expects. `suggestion` is what was probably
-    meant, and `expected` replaces the kind's own description of a valid value.
+    Without a `message`, the user is told that the value is not what its kind expects. `suggestion` is what was probably
+    meant. `expected` replaces the kind's own description of a valid value.
     """
 
     def __init__(self, message: str = "", suggestion: str = "", expected: str = "") -> None:
@@ -47,7 +48,7 @@ class Kind:
     """Whether the value must not be shown."""
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the value of a node. If it is invalid, report that to `reader` and return `INVALID`.
+        """Return the value of a node. If the value is invalid, report an error to `reader` and return `INVALID`.
 
         `path` identifies the key whose value is read, such as `("zookeeper", "client_port")`.
         """
@@ -93,7 +94,7 @@ class ScalarKind(Kind):
 
 
 class Text(ScalarKind):
-    """Text that must match `pattern`, pass the function `parse`, or both. `parse` may also normalise it."""
+    """Text that must match `pattern`, pass the function `parse`, or both. `parse` may also normalise the text."""
 
     def __init__(
         self, expected: str, pattern: str = "", parse: Callable[[str], Any] | None = None, suggestion: str = ""
@@ -131,7 +132,7 @@ class Free(ScalarKind):
 
 
 class Integer(ScalarKind):
-    """A whole number from `low` to `high`, both included. Messages call it `what`."""
+    """A whole number from `low` to `high`, both included. `what` describes it in messages, such as "a port"."""
 
     def __init__(self, low: int, high: int, what: str = "a whole number") -> None:
         self.low, self.high = low, high
@@ -188,9 +189,10 @@ BOOLEAN = Boolean()
 
 
 class Choice(ScalarKind):
-    """One of several words, each of which stands for a value.
+    """One of several words. `words` maps each word to the value that it stands for.
 
-    `synonyms` and capital letters are accepted too, but messages do not list them.
+    `synonyms` maps other spellings to these words. Synonyms and capital letters are accepted, but messages do not list
+    them.
     """
 
     def __init__(self, words: Mapping[str, Any], synonyms: Mapping[str, str] = MappingProxyType({})) -> None:
@@ -211,12 +213,12 @@ class Choice(ScalarKind):
 
 
 def one_of(*words: str) -> Choice:
-    """Return a choice among words that stand for themselves. They may be members of a `StrEnum`."""
+    """Return a `Choice` whose value is the chosen word itself. The words may be members of a `StrEnum`."""
     return Choice({str(word): word for word in words})
 
 
 class Either(ScalarKind):
-    """A fixed `word`, which stands for `value`, or a value of the `other` kind."""
+    """Either the fixed `word`, which stands for `value`, or any value of the `other` kind."""
 
     def __init__(self, word: str, value: Any, other: ScalarKind) -> None:
         self.word, self.value, self.other = word, value, other
@@ -233,8 +235,9 @@ class Either(ScalarKind):
 class ListOf(Kind):
     """A list of values, read into a tuple. Duplicates are dropped with a warning.
 
-    The list may also be written as text, such as `docker,mesos` or a single value. With `is_phrase`, a value may
-    contain spaces and commas, so such text is never split.
+    The list may also be written as text, such as `docker,mesos`, which is split at commas and spaces. Set
+    `items_are_phrases` if an item may itself contain commas or spaces. Text is then not split, and counts as one item.
+    Secrets are never split.
     """
 
     def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", is_phrase: bool = False) -> None:
@@ -256,7 +259,7 @@ class ListOf(Kind):
         for index, item in enumerate(items):
             item_path = (*path, str(index))
             reader.record_position(item_path, item.mark)
-            # Messages call a value by the last part of its path, so that part is written as in `agents[2]`.
+            # A message names a value by the last part of its path. Make that part `agents[2]` instead of just `2`.
             path_for_messages = (*path[:-1], f"{path[-1]}[{index}]")
             value = self.item.read(item, path_for_messages, reader)
             if value is not INVALID and value in values:
@@ -268,14 +271,14 @@ class ListOf(Kind):
     def read_item_nodes(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
         """Return the nodes of the list's values.
 
-        If the node is neither a list nor text, report that and return None.
+        If the node is neither a list nor text, report an error and return None.
         """
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
             return [node] if self.is_phrase else [*nodes.split_words(node)]
         if self.secret:
-            # The message shows the line of the file, which must not reveal the secret.
+            # The error message quotes the line of the file. Hide the rest of that line, which may contain the secret.
             reader.hide(node.mark)
         reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
         return None
@@ -286,17 +289,20 @@ class ListOf(Kind):
 
 
 class MapOf(Kind):
-    """A mapping whose names the operator chooses, such as `flags`. It is read into an immutable mapping."""
+    """A mapping whose names the operator chooses, such as `flags`.
+
+    It is read into an immutable mapping. `name` is the kind of the names, and `value` is the kind of the values.
+    """
 
     def __init__(self, name: Text, value: Kind, expected: str = "a mapping of names to values") -> None:
         self.name, self.value = name, value
         self.expected = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the valid entries. Invalid ones are reported, and left out.
+        """Return the valid entries. Invalid entries are reported, and left out.
 
-        An invalid entry also marks the path that ends in `ANY` as invalid. Later checks that depend on all entries of
-        the mapping then stay silent, so that each mistake is reported once.
+        If any entry is invalid, the wildcard path `(*path, ANY)` is marked as invalid too. A later check that needs all
+        entries of the mapping sees that mark and reports nothing, so one mistake causes only one message.
         """
         if isinstance(node, nodes.Scalar) and node.null:
             return MappingProxyType({})

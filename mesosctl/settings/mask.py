@@ -1,8 +1,10 @@
 """Replaces secrets by asterisks in text that mesosctl prints or logs, such as diffs, messages and the audit log.
 
-`Mask` is the entry point. It hides three things: the cluster's known secrets, in every encoding that a file may use;
-anything that looks like a password by its context (`SECRET_IN_CONTEXT`); and the bodies of private keys (`hide_keys`).
-Much of the text is unified diffs, in which each line begins with a *sign*: `+`, `-` or a space.
+`Mask` is the entry point. It hides three things. The first is the cluster's known secrets, in every encoding that a
+file may use. The second is anything that looks like a password by its context (`SECRET_IN_CONTEXT`). The third is the
+bodies of private keys (`hide_keys`).
+
+Much of the text is unified diffs. Each line of a diff begins with a *sign*: `+`, `-` or a space.
 """
 
 from __future__ import annotations
@@ -37,9 +39,10 @@ SECRET_IN_CONTEXT = re.compile(
     r"|(?P<header>\bAuthorization:[ \t]*\w+[ \t]+)[^\s'\"]+",
     re.IGNORECASE | re.MULTILINE,
 )
-"""Matches secrets by their context, which finds those that the inventory does not know, such as an old password.
+"""Matches a secret by the text around it, such as `password=`.
 
-In each alternative, the named group is the text before the secret, which stays visible.
+This also finds secrets that the inventory does not know, such as an old password. In each alternative of the pattern,
+the named group matches the text before the secret. That text stays visible.
 """
 
 MARKER = re.compile(r"-{4,5} ?(BEGIN|END) ([A-Z0-9 ]+?) ?-{4,5}")
@@ -53,16 +56,16 @@ KEY_BODY_LINE = re.compile(
 LAST_KEY_BODY_LINE = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
 LONE_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
-"""Matches a long base64 line in a diff. It may be the middle of a key whose BEGIN and END are outside the hunk."""
+"""Matches a long base64 line in a diff. The line may belong to a key whose BEGIN and END lines are not shown."""
 MAX_NON_KEY_LINES = 3
-"""After this many consecutive lines that are not like a key's body, a key without an END line counts as cut off."""
+"""If a key has no END line, it counts as ended after this many consecutive lines that do not look like a key's body."""
 
 
 def hide_keys(text: str) -> str:
     """Return the text with the bodies of private keys hidden.
 
-    A key may be cut off at either end, have a diff's signs before its lines, or be a single line with escaped newlines.
-    Consecutive hidden lines are collapsed into one.
+    A key is also recognised if it is cut off at either end, if it is part of a diff, or if it is a single line with
+    escaped newlines. Consecutive hidden lines are collapsed into one.
     """
     # A hunk of a diff (`@@`) may show the middle of a key without the words "PRIVATE KEY".
     if PRIVATE_KEY not in text and "@@" not in text:
@@ -83,14 +86,15 @@ def hide_keys(text: str) -> str:
 
 
 def _hide_above(lines: list[str]) -> None:
-    """Hide, in place, the last of `lines` that look like the body of a key.
+    """Hide the lines at the end of `lines` that look like the body of a key. The list is changed in place.
 
-    This is for a key whose END line follows, but whose BEGIN line is not in the text.
+    This is called when a key's END line is found without a BEGIN line. The key's body is then already in `lines`.
     """
     seen_signs: set[str] = set()
     for index in range(len(lines) - 1, -1, -1):
         sign = lines[index][:1]
-        # The last line of a key's body is often short. A diff has two such lines, the removed one and the added one.
+        # The last line of a key's body is often short. A diff has two last lines, one for the removed key and one for
+        # the added key. So when walking backwards, the first `-` line and the first `+` line may both be short.
         may_be_short = not seen_signs or (sign in ("-", "+") and sign not in seen_signs)
         pattern = LAST_KEY_BODY_LINE if may_be_short else KEY_BODY_LINE
         if not pattern.fullmatch(lines[index]):
@@ -100,7 +104,7 @@ def _hide_above(lines: list[str]) -> None:
 
 
 def _hide_line(line: str) -> str:
-    """Return asterisks in place of a line of a key. A diff's sign is kept, and so is an empty line."""
+    """Return asterisks in place of a line of a key, but keep a diff's sign. An empty line is returned unchanged."""
     if not line.strip("-+ \t\r"):
         return line
     sign = line[0] if line[0] in "-+ " else ""
@@ -113,7 +117,7 @@ def _is_repeated_hidden_line(line: str, following: str) -> bool:
 
 
 class _KeyTracker:
-    """Hides private keys one line at a time, and remembers between lines whether it is inside a key.
+    """Hides private keys one line at a time, and remembers whether the next line is inside a key.
 
     `diff` says that the text is a unified diff.
     """
@@ -125,14 +129,15 @@ class _KeyTracker:
         self._has_diff_signs = diff
         """Whether the block's lines begin with a diff's sign. If not, a leading `+` is part of the key."""
         self._non_key_lines = 0
-        """How many consecutive lines inside a key did not look like its body."""
+        """How many consecutive lines inside a key did not look like a key's body."""
         self._in_lone_key = False
-        """Whether the last line of a diff looked like part of a key, although no BEGIN line came before it."""
+        """Whether the previous line of a diff looked like part of a key, although no BEGIN line came before it."""
 
     def mask_line(self, line: str) -> tuple[str, bool]:
-        """Return the line with any key in it hidden, and whether it is the END line of a key whose BEGIN was not seen.
+        """Return the line with any key in it hidden, and the flag `lacks_begin`.
 
-        In that case the earlier lines were not recognised as a key, and the caller may still hide them.
+        `lacks_begin` is true if this is a key's END line, and no BEGIN line was seen. The key's body in the earlier
+        lines was then not recognised, so the caller should hide those lines if it still can.
         """
         markers = list(MARKER.finditer(line))
         if not markers:
@@ -145,14 +150,15 @@ class _KeyTracker:
             is_end, block_type = marker[1] == "END", marker[2]
             ends_key = is_end and PRIVATE_KEY in block_type
 
-            # A key on a single line, as in JSON, has its body between the markers. If it is cut off, one marker is
-            # missing.
+            # A key on a single line, as in JSON, has its body between the BEGIN and END markers. If the key is cut off,
+            # one of the markers is missing.
             shown += self._mask_part(line[position : marker.start()], precedes_key_end=ends_key)
             shown += marker[0]
             position = marker.end()
 
             if is_end and not self._block_type:
-                # The body is in earlier lines only if nothing but signs and indentation precedes the marker.
+                # This END marker has no BEGIN marker. If it stands alone on its line (apart from a diff's sign and
+                # indentation), the key's body is in the earlier lines.
                 lacks_begin = ends_key and not line[: marker.start()].strip("-+ \t>")
             self._block_type = "" if is_end else block_type
 
@@ -162,10 +168,10 @@ class _KeyTracker:
         return shown + self._mask_part(line[position:], precedes_key_end=False), lacks_begin
 
     def _mask_part(self, part: str, *, precedes_key_end: bool) -> str:
-        """Mask the text before, between or after the markers of a line.
+        """Mask a part of a line: the text before, between or after the BEGIN and END markers.
 
-        If the END marker of a private key follows, base64 text just before it is hidden, even if no BEGIN marker was
-        seen.
+        `precedes_key_end` means that a private key's END marker follows the part. Base64 text at the end of the part is
+        then hidden, even if no BEGIN marker was seen.
         """
         if PRIVATE_KEY in self._block_type and part.strip("-+ \t\r"):
             return HIDDEN
@@ -181,7 +187,8 @@ class _KeyTracker:
             if self._non_key_lines >= MAX_NON_KEY_LINES:
                 self._block_type = ""
         elif self._diff and not self._block_type:
-            # A long base64 line starts a possible key, and shorter base64 lines continue it.
+            # A diff may show only the middle of a key. Treat a long base64 line as the start of such a key, and shorter
+            # base64 lines as its continuation.
             if LONE_KEY_LINE.fullmatch(line):
                 self._in_lone_key = True
             elif self._in_lone_key:
@@ -206,10 +213,10 @@ class Mask:
     """A callable that returns a text with the secrets of a cluster hidden.
 
     It hides each known secret, in every encoding that a generated file may use. It also hides values in places where
-    files usually have secrets, because a diff shows a file's former content too.
+    files usually have secrets, because a diff shows a file's former secrets too, and those are not known.
 
-    A host's output arrives one line at a time, in that host's own thread. Only the first line of a private key shows
-    that it is one, so each thread remembers between calls whether it is inside a key.
+    A host's output arrives one line at a time, in that host's own thread. Only the BEGIN line shows that a private key
+    follows. So each thread remembers between calls whether its output is inside a key.
     """
 
     def __init__(self, cluster: MaskedCluster) -> None:
@@ -236,13 +243,14 @@ class Mask:
 
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""
-        # Only the spellings that occur are compiled. A pattern of all would be slow to compile, because each host adds
-        # keys and passwords. `find_in` returns the longest first, because one spelling may contain a shorter one.
+        # Build the pattern only from the spellings that occur in the text. A pattern with all spellings would be slow
+        # to compile, because each host adds keys and passwords. `find_in` returns the longest spellings first. That
+        # order matters, because one spelling may contain a shorter spelling.
         if present := self._spellings.find_in(text):
             text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._user_and_password:
             text = self._user_and_password.sub(rf"\1{HIDDEN}", text)
-        # Keep the text before the secret, which is the one named group that has matched.
+        # Keep the text before the secret. It is in the only named group that has matched.
         return SECRET_IN_CONTEXT.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)
 
     def _hide_key_in_line(self, line: str) -> str:
@@ -257,9 +265,10 @@ class Mask:
 
 
 def _list_spellings(cluster: MaskedCluster, value: str) -> set[str]:
-    """Return the forms that a secret may have in a file: plain, and escaped for URLs, XML, JSON or a shell.
+    """Return the spellings that a secret may have in a file: plain, and escaped for URLs, XML, JSON or a shell.
 
-    They include forms with a doubled `%`, and the base64 of `PROXY_USER:secret` that HTTP Basic authentication uses.
+    Some files, such as systemd units, need `%` doubled, so those spellings are included. So is the base64 of
+    `PROXY_USER:secret`, as HTTP Basic authentication sends it.
     """
     url_encoded = quote(value, safe="")
     xml = html.escape(value, quote=False)

@@ -1,7 +1,7 @@
 """The nodes of a parsed YAML document, as `yaml_parser` creates them for an inventory.
 
-Each node knows its position in the text, so that an error message can point at it. Scalars are kept as text, and are
-interpreted later by the type that their key is declared with (see `kinds.py`).
+Each node's `mark` is the position where the node begins, so that an error message can point at the node. Scalars are
+kept as text. They are interpreted later, according to the declared type of their key (see `kinds.py`).
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ class Sequence:
 class Mapping:
     mark: Mark
     entries: dict[str, tuple[Scalar, Node]] = field(default_factory=dict)
-    """For the text of each key, the key's node and the value's node."""
+    """Maps the text of each key to the key's node and the value's node."""
     is_flow: bool = False
     """Whether the mapping is written in braces."""
 

@@ -15,7 +15,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable_line
 
 MAX_SOURCE_WIDTH = 160
-"""The most characters of a source line that are shown. Of a longer line, the part around the caret is shown."""
+"""The most characters of a source line that are shown. A longer line is cut down to the part around the caret."""
 
 
 @frozen(kw_only=True)
@@ -33,7 +33,7 @@ class InventoryProblem:
     suggestion: str = ""
     """The nearest valid name or value."""
     source: str = ""
-    """The line of the file, with what looks like a secret masked."""
+    """The text of the line in the file. Anything in it that looks like a secret is masked."""
     caret: int = 0
     """The index in `source` of the character that `column` refers to."""
 

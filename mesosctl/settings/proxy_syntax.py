@@ -1,7 +1,10 @@
 """Expands the short forms of the inventory's section `proxy` into the keys of `mesosctl.model.proxy`.
 
-People copy the values of http_proxy and no_proxy from their shell, so the inventory accepts them as they are: a single
-URL, which may contain credentials, and a list of hosts, domains and networks in one text.
+People copy the values of http_proxy and no_proxy from their shell, so the inventory accepts both values unchanged. The
+value of http_proxy is a single URL, which may contain credentials. The value of no_proxy is one text that mixes hosts,
+domains and networks.
+
+The functions work on parsed YAML nodes. A node's `mark` is its position in the file, for error messages.
 """
 
 from __future__ import annotations
@@ -17,7 +20,7 @@ from mesosctl.settings.references import read_literal_secret
 from mesosctl.settings.values import Secret
 
 LOCAL_HOSTS = ("localhost", "127.0.0.1")
-"""The names under which a host reaches itself. They never go through the proxy."""
+"""The names under which a host reaches itself. Requests to these names never go through the proxy."""
 
 _SEPARATE_CREDENTIALS_ADVICE = (
     "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
@@ -40,7 +43,7 @@ def expand_no_proxy(node: nodes.Node) -> nodes.Mapping:
     items = node.items if isinstance(node, nodes.Sequence) else [node]
     for item in items:
         if not isinstance(item, nodes.Scalar):
-            # This is invalid. The error is reported when `hosts` is read.
+            # A nested list or mapping is invalid. Pass it on, so that the error is reported when `hosts` is read.
             lists["hosts"].items.append(item)
             continue
         for word in nodes.split_words(item, separators=",;|"):
@@ -76,7 +79,11 @@ def _create_mapping(mark: nodes.Mark, values: dict[str, nodes.Node]) -> nodes.Ma
 def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
     """Normalise the values that were read from the section `proxy`, in place.
 
-    Credentials in the URLs are moved to `username` and `password`, and `ca` is reduced to its certificates.
+    The values of `http`, `https` and `ftp` are parsed addresses, which may include credentials. Each is replaced by its
+    plain URL, and the credentials are moved to `username` and `password`. From the PEM text in `ca`, only the
+    certificates are kept.
+
+    `path` is the section's place in the inventory, and `reader` collects the errors and warnings.
     """
     addresses = {name: values[name] for name in ("http", "https", "ftp") if name in values}
     for name, address in addresses.items():
@@ -93,15 +100,17 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
             )
 
     if "password" in values and "username" not in values:
-        # `involved` suppresses the error if the username is missing only because it was reported as invalid.
+        # An invalid username is left out of `values`, and has been reported already. Listing its path in `involved`
+        # suppresses this second error in that case.
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
     if "ca" in values:
         values["ca"] = form.extract_certificates(values["ca"])
 
 
 def _check_is_unset(values: dict[str, Any], key: str, value: str, key_path: KeyPath, reader: SettingsReader) -> bool:
-    """Return whether `values` has no `key` yet. If its `key` differs from `value`, also report an error at
-    `key_path`.
+    """Return whether `key` is still missing from `values`.
+
+    If `values[key]` exists and differs from `value`, also report an error at `key_path`.
     """
     existing = values.get(key)
     if isinstance(existing, Secret):

@@ -1,8 +1,10 @@
 """The `SettingsReader`, which collects errors, warnings and the position of every key while an inventory is read.
 
-Later checks examine the finished `Cluster`, and identify a wrong value only by its *path*, such as `("zookeeper",
-"client_port")`. The reader knows where that key is written in the file. It drops a problem that involves a value which
-was already reported as invalid, so that each mistake is reported once.
+Some checks run only after the whole inventory has been read. They identify a wrong value by its *path*, such as
+`("zookeeper", "client_port")`, and the reader looks up where that key is written in the file.
+
+The reader also remembers which values were invalid. It drops later problems about those values, so that each mistake is
+reported once.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from mesosctl.support.frozen import frozen
 
 KeyPath = tuple[str, ...]
 ANY = "*"
-"""In a path, this stands for any name in a mapping whose names the operator chooses, such as `flags`."""
+"""A wildcard for paths. `(…, "flags", ANY)` stands for any entry of `flags`, whose names the operator chooses."""
 
 
 class Invalid:
@@ -29,7 +31,10 @@ INVALID: Final = Invalid()
 
 @frozen()
 class UnplacedProblem:
-    """An error or warning with its position, but without the file name and source line of an `InventoryProblem`."""
+    """An error or a warning, with its line and column (`mark`).
+
+    The file's name and the text of the line are added later, which makes it an `InventoryProblem`.
+    """
 
     severity: Severity
     mark: Mark
@@ -41,7 +46,8 @@ class UnplacedProblem:
 class SettingsReader:
     """The state of reading one inventory: its problems so far, the positions of its keys, and which secrets it needs.
 
-    Relative paths in the inventory start at `folder`.
+    Relative paths in the inventory start at `folder`. Not every command needs every secret, so four boolean arguments
+    say which secrets must have a value.
     """
 
     def __init__(
@@ -56,19 +62,21 @@ class SettingsReader:
     ) -> None:
         self.folder = folder
         self.elsewhere = elsewhere
-        """A function that helps with a key in the wrong section, by finding where a key of that name belongs.
+        """A function that finds where a key belongs, to help an operator who has put the key in the wrong section.
 
-        It returns the full path, such as `mesos.quorum` for `quorum`, or "" if there is no such key.
+        It returns the full path, such as `mesos.quorum` for `quorum`, or "" if there is no key of that name.
         """
 
         self.require_secrets = require_secrets
         """Whether it is an error if a reference to a secret (`env:NAME` or `file:PATH`) has no value."""
         self.require_logins = require_logins
-        """Whether the secrets for SSH and sudo must have values too."""
+        """Whether the secrets for SSH and sudo must have values."""
         self.uses_proxy = uses_proxy
-        """False if the proxy's password need not have a value."""
+        """Whether the command uses the proxy's password. If not, that password may lack a value."""
         self.copies_secrets = copies_secrets
-        """False if the secrets that mesosctl only copies to hosts, such as a registry's password, need no values."""
+        """Whether the command copies secrets, such as a registry's password, to hosts. If not, they may lack a
+        value.
+        """
 
         self.findings: dict[UnplacedProblem, None] = {}
         """The problems in the order in which they were reported. The dict serves as an ordered set."""
@@ -107,9 +115,7 @@ class SettingsReader:
         return path in self._invalid_paths
 
     def error(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> Invalid:
-        """Report an error at a position in the text. Return `INVALID`, which the caller can return in place of the
-        value.
-        """
+        """Report an error at a position in the text. Return `INVALID`, for the caller to return instead of a value."""
         mark = at.mark if isinstance(at, Scalar) else at
         if mark not in self._invalid_yaml_positions:
             self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
@@ -125,7 +131,7 @@ class SettingsReader:
         self.findings[UnplacedProblem(Severity.WARNING, mark, message, expected, suggestion)] = None
 
     def hide(self, mark: Mark) -> None:
-        """Never show the line from this place on, because it contains a secret."""
+        """Hide a line from this position on whenever a message quotes the line, because it contains a secret."""
         self.hidden[mark.line] = min(mark.column, self.hidden.get(mark.line, mark.column))
 
     def invalidate(self, path: KeyPath) -> None:
@@ -150,7 +156,8 @@ class SettingsReader:
     ) -> None:
         """Report a problem with the value at a path.
 
-        Nothing is reported if that value, or one at the paths in `involved`, was already reported as invalid.
+        `involved` has the paths of other values that the problem depends on. Nothing is reported if the value at
+        `path`, or any involved value, was already reported as invalid.
         """
         for key_path in (path, *involved):
             # An invalid section also makes all keys in it invalid.

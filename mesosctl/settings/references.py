@@ -1,11 +1,12 @@
-"""Reads the secrets of an inventory, and resolves the paths of the files that it refers to.
+"""Reads the secrets of an inventory, and resolves the paths of the files that the inventory refers to.
 
-An inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. No other module resolves these. No
-message from this module contains a secret's value. Messages quote the inventory's line, so `reader.hide` is called
-wherever a line may have a secret.
+An inventory normally has only a *reference* to a secret: `env:NAME` or `file:PATH`. Only this module resolves
+references. No message from this module contains a secret's value. Messages quote the inventory's line, so
+`reader.hide_rest_of_line` is called wherever a line may have a secret.
 
-A *kind* reads one type of value from a YAML node. It returns the value, or the placeholder that `reader.error` returns.
-Not every command needs every secret, so the subclasses of `SecretKind` differ in when a missing value is an error.
+A *kind* is an object that reads one type of value from a YAML node. If the value is invalid, the kind reports that with
+`reader.error`, and returns that call's result, a placeholder. Not every command needs every secret, so the subclasses
+of `SecretKind` differ in when a missing value is an error.
 """
 
 from __future__ import annotations
@@ -58,7 +59,7 @@ class SecretKind(Kind):
         return {"type": "string", "minLength": 1}
 
     def _is_required(self, reader: SettingsReader) -> bool:
-        """Whether a missing value is an error. If it is not, the `Secret` gets the value None."""
+        """Whether a missing value is an error. Otherwise the `Secret` gets the value None."""
         return reader.require_secrets
 
     def _read_variable(self, name: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
@@ -70,10 +71,10 @@ class SecretKind(Kind):
         return self._create_secret(f"env:{name}", value, node, reader)
 
     def _read_file(self, text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
-        """Return the `Secret` in the file at the path `text`, without a final line break, or report an error.
+        """Return the `Secret` in the file at `path_text`, without a final line break, or report an error.
 
-        An unreadable or empty file is an error only if the secret is required. A file that other users can access gets
-        a warning.
+        An unreadable or empty file is an error only if the secret is required. A warning is reported if other users can
+        access the file.
         """
         reference = f"file:{text}"
         if not text or not text.isprintable():
@@ -105,14 +106,17 @@ class SecretKind(Kind):
 
 
 class LoginSecretKind(SecretKind):
-    """A secret for SSH or sudo. It may be missing until a host asks for it, because an SSH key is often enough."""
+    """A password or passphrase for SSH or sudo.
+
+    An SSH key is often enough, so this secret may be missing until a login really needs it.
+    """
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_logins
 
 
 class ProxyPasswordKind(SecretKind):
-    """The proxy's password. It may be missing for a command that neither writes the proxy's settings nor tests it."""
+    """The proxy's password. It may be missing if the command neither configures nor tests the proxy."""
 
     def _is_required(self, reader: SettingsReader) -> bool:
         return reader.require_secrets and reader.uses_proxy
@@ -139,7 +143,10 @@ class PemSecretKind(CopiedSecretKind):
 
 
 class MarathonFlagValue(Free):
-    """Reads a flag of Marathon as text. For the flags in `MARATHON_SECRETS`, the result is the referenced secret."""
+    """Reads the value of one of Marathon's flags as text.
+
+    A flag in `MARATHON_SECRETS` is read as a reference to a secret, and the result is the secret's value.
+    """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if path[-1] not in MARATHON_SECRETS:
@@ -151,9 +158,9 @@ class MarathonFlagValue(Free):
 
 
 def holds_secret(name: str, value: str) -> bool:
-    """Whether the value of a setting may contain a secret, judging by its name and form.
+    """Whether the value of a setting may contain a secret, judging by the setting's name and the value's form.
 
-    A path to a secret, a boolean and a number do not count.
+    A value that is a path, a boolean or a number is not a secret, even if the name contains a word such as "password".
     """
     # A URL with credentials.
     if re.search(r"://[^/]*@", value):
@@ -178,7 +185,7 @@ def read_literal_secret(
 
 
 def read_secret_reference(reference: str, *, option: str | None = None) -> Secret:
-    """Return the secret for a reference that was given on the command line, in `option`.
+    """Return the secret for a reference from the command line. `option` names the option in error messages.
 
     Raises UsageError if the text is not a reference, or if the secret is unreadable, empty or has several lines.
     """
@@ -203,7 +210,8 @@ def read_secret_reference(reference: str, *, option: str | None = None) -> Secre
 def resolve_path(text: str, folder: Path) -> Path:
     """Return the file that a path in the inventory refers to. A relative path starts at `folder`.
 
-    `~` is the home directory. `${NAME:-PATH}` is the environment variable NAME, or PATH if that is not set.
+    `~` is the home directory. `${NAME:-DEFAULT}` is the environment variable NAME, or DEFAULT if the variable is not
+    set.
     """
     text = _VARIABLE_WITH_DEFAULT.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
     try:
@@ -214,9 +222,9 @@ def resolve_path(text: str, folder: Path) -> Path:
 
 
 def register_file(text: str, reader: SettingsReader) -> Path:
-    """Resolve the path of a file that the inventory refers to, record it in `reader.files`, and return it.
+    """Resolve the path of a file that the inventory refers to, record the path in `reader.files`, and return it.
 
-    A copy of the inventory needs the recorded files too.
+    The files are recorded because whoever copies the inventory to another machine needs them too.
     """
     path = resolve_path(text, reader.folder)
     reader.files[path] = None
@@ -224,15 +232,19 @@ def register_file(text: str, reader: SettingsReader) -> Path:
 
 
 class HasSecrets(Protocol):
-    """What masking needs of a cluster. The model is built on this package, so its class cannot be imported here."""
+    """A cluster, as far as it is needed to list its secrets.
+
+    The real class is in `mesosctl.model`. That package imports this one, so the class cannot be imported here.
+    """
 
     def list_secrets(self) -> list[Secret]: ...
 
 
 def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
-    """Return the texts that must be masked, the longest first.
+    """Return the texts that must be masked in output, the longest first.
 
-    They are every secret's value and, for a secret of several lines such as a PEM key, each long line of its body.
+    These are the values of all secrets. If a secret has several lines, as a PEM key does, each long line of its body is
+    included separately too.
     """
     texts: set[str] = set()
     for secret in cluster.list_secrets():
@@ -245,9 +257,11 @@ def list_secret_texts(cluster: HasSecrets) -> tuple[str, ...]:
 def _read_text(file: BinaryIO) -> str:
     """Return the text in a secret's file. If the file is too large, the result is longer than MAX_SECRET_SIZE.
 
-    A UTF-8 byte-order mark is kept, because existing passwords and passphrases may include it.
+    A UTF-8 byte-order mark is not stripped. It may already be part of a password that was set from this file, and
+    stripping the mark would change that password.
     """
-    # A character takes up to 4 bytes. Read a few characters more than are allowed, so that the excess shows.
+    # A character takes up to 4 bytes. Read a few characters more than are allowed, so that the caller can detect a file
+    # that is too large.
     data = file.read(4 * (MAX_SECRET_SIZE + 4))
     return data.decode("utf-16" if detect_utf16(data) else "utf-8")
 

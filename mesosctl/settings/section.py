@@ -1,9 +1,10 @@
 """Reads a YAML mapping with known keys, such as the inventory's `zookeeper:` section, into a dataclass.
 
-The classes here are "kinds". A kind reads one type of value from a YAML node, reports what is wrong with it to the
-`SettingsReader`, and provides the JSON Schema for that value. Its `read` returns `INVALID` for a value that it has
-reported as unusable. The keys of a section are declared on the fields of its dataclass, as `mesosctl.settings.fields`
-shows.
+The classes here are "kinds". A kind reads one type of value from a YAML node, and provides the JSON Schema for that
+value. If the value is wrong, the kind's `read` reports an error to the `SettingsReader` and returns `INVALID`. A node's
+`mark` is its position in the file, and `path` is the list of keys that lead to the node.
+
+The keys of a section are declared on the fields of its dataclass (see `mesosctl.settings.fields`).
 """
 
 from __future__ import annotations
@@ -24,10 +25,10 @@ Expand = Callable[[nodes.Node], nodes.Mapping | None]
 class Section(Kind):
     """A mapping with known keys, which is read into an instance of the dataclass `model`.
 
-    The keys are those on the fields of `model`. Pass `keys` only if the mapping has further keys, or fewer.
+    By default, the mapping has the keys that the fields of `model` declare. Pass `keys` to use a different set.
 
-    `finish` gets the values by key before the instance is created. It may change them, and it reports the problems that
-    involve several keys of the section.
+    The function `finish` is called with the values by key, before the instance is created. It may change the values,
+    and it reports problems that involve several keys of the section.
     """
 
     def __init__(self, model: type[Any], *, keys: Iterable[Key] | None = None, finish: Finish | None = None) -> None:
@@ -55,7 +56,9 @@ class Section(Kind):
             return None
 
         values: dict[str, Any] = {}
-        spellings: dict[str, str] = {}  # For each key that is present, the word with which it is written.
+        # Maps the name of each key that is present to the word that the file uses for it: the name, a synonym or a
+        # typo.
+        spellings: dict[str, str] = {}
         for word, (word_node, value_node) in node.entries.items():
             key = self._keys_by_name_or_synonym.get(word)
             if key is None:
@@ -64,7 +67,8 @@ class Section(Kind):
                 spellings.setdefault(meant, word)
                 reader.invalidate((*path, meant))
             elif key.name in spellings and spellings[key.name] in self._keys_by_name_or_synonym:
-                # The key has already appeared under a valid name, which is a synonym of this word and not a typo.
+                # The file sets the same key twice, under two valid names. (If the earlier word was a typo, it has been
+                # reported already, and the next branch reads the key.)
                 reader.error(word_node, f"`{word}` and `{spellings[key.name]}` mean the same; remove one")
             else:
                 spellings[key.name] = word
@@ -97,7 +101,8 @@ class Section(Kind):
         """Report an unknown key. Return the name of the key that was probably meant, or "" if there is none."""
         where = f" in `{'.'.join(path)}`" if path else ""
 
-        # Messages and the manual call a nested key `proxy.username`, so people write it that way.
+        # Messages and the manual refer to a nested key as `proxy.username`, so people wrongly write it that way in
+        # YAML.
         outer, _, inner = word.partition(".")
         section = self._keys_by_name_or_synonym[outer].kind if outer in self._keys_by_name_or_synonym else None
         if inner and isinstance(section, Section):
@@ -116,7 +121,7 @@ class Section(Kind):
             expected="one of " + ", ".join(self.keys),
             suggestion=meant or reader.elsewhere(word),
         )
-        # The message shows the line, and a misspelled `password` still has a password on it.
+        # The message quotes the line. If the misspelled key is `password`, for example, that line contains a secret.
         if meant and self._keys_by_name_or_synonym[meant].kind.secret:
             reader.hide(value.mark)
         return self._keys_by_name_or_synonym[meant].name if meant else ""
@@ -142,7 +147,10 @@ class Section(Kind):
 
 
 class Overrides(Kind):
-    """A section that overrides other values. It is read into a dictionary of only the keys that are present."""
+    """A section whose values override values that are set elsewhere in the inventory.
+
+    No defaults are filled in. The result is a dictionary of only the keys that are present.
+    """
 
     def __init__(self, section: Section) -> None:
         self.section = section
@@ -161,8 +169,8 @@ class Overrides(Kind):
 class Abbreviated(Section):
     """A section that can also be written in a short form, as text or as a list.
 
-    `expand` returns the mapping that the short form stands for. `short_types` are the JSON types of that form, and
-    `note` describes it to operators.
+    `expand` converts the short form to the mapping that it stands for. `short_types` are the JSON types that the short
+    form may have, and `note` describes the short form to operators.
     """
 
     def __init__(
@@ -193,7 +201,8 @@ class Abbreviated(Section):
 class Variants(Kind):
     """A value that is either one of several words, or one of several sections.
 
-    The first key that a section declares identifies it: a mapping is read by the first section whose first key it has.
+    Each section is identified by the first key that it declares. The sections are tried in order, and a mapping is read
+    by the first section whose identifying key is present.
     """
 
     def __init__(self, words: Choice, *sections: Section) -> None:

@@ -1,8 +1,9 @@
 """Parses the YAML of an inventory into a tree of nodes that record their line and column, for error messages and edits.
 
-The tree is built directly from libyaml's events, which gives control over the depth of nesting, aliases and duplicate
-keys. An alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge keys (`<<`) are
-applied, and tags are refused. Scalars stay text, and are interpreted later according to the type of their key.
+The tree is built directly from libyaml's events, so that this module can limit the nesting, and can detect duplicate
+keys and bad aliases. An alias becomes the node that it refers to, and an alias inside its own anchor is an error. Merge
+keys (`<<`) are applied, and tags are refused. Scalars stay text, and are interpreted later according to the type of
+their key.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from mesosctl.settings.nodes import Mapping, Mark, Node, Scalar, Sequence
 
 MAX_DEPTH = 40
 MAX_MERGED = 1_000_000
-"""How many entries all merge keys (`<<`) of a document may copy together."""
+"""The largest total number of entries that the merge keys (`<<`) of a document may copy."""
 
 _SYNTAX_MESSAGES = {
     "found character that cannot start any token": "this character cannot start a value; quote the value",
@@ -39,9 +40,9 @@ Complain = Callable[[Mark, str], object]
 
 
 def parse_yaml(text: str, complain: Complain) -> Node | None:
-    """Return the tree of the only document in `text`, and call `complain` for each error in it.
+    """Return the tree of the only document in `text`, and call `complain` for each error in the document.
 
-    Return None if the text is empty, or if an error makes it impossible to continue, such as a syntax error.
+    Return None if the text is empty, or after a fatal error such as a syntax error.
     """
     builder = _Builder(complain)
     loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
@@ -145,7 +146,9 @@ class _Builder:
         self.wants_more = False
 
     def _refuse_tag(self, event: Any, mark: Mark) -> None:
-        """Report an error if the event has a tag other than those that mark a string."""
+        """Report an error if the event has a tag. The tags `!` and `!!str` are allowed, because they only mean
+        "text".
+        """
         if event.tag not in (None, "!", "tag:yaml.org,2002:str"):
             self._complain(mark, "YAML tags (`!…`) are not supported")
 
@@ -188,7 +191,7 @@ class _Builder:
             frame.key = None
 
     def _add_entry(self, frame: _Frame, key: Node, value: Node) -> None:
-        """Add a key and its value to an open mapping, or report why not.
+        """Add a key and its value to an open mapping. Report an error if the key is a duplicate or is not a scalar.
 
         The value of `<<` is kept aside until the mapping ends.
         """
@@ -209,7 +212,8 @@ class _Builder:
     def _apply_merges(self, node: Mapping, merges: list[Node]) -> None:
         """Copy the entries of the mappings that `<<` refers to into `node`.
 
-        The mapping's own keys take precedence, and then those of the mappings that are listed earlier.
+        A key that `node` already has is not overwritten. So its own keys take precedence, and an earlier mapping in the
+        list takes precedence over a later mapping.
         """
         for merge in merges:
             sources = merge.items if isinstance(merge, Sequence) else [merge]
