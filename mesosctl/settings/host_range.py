@@ -31,9 +31,9 @@ class _Range(NamedTuple):
     """A parsed range: a number for each host, and functions that turn such numbers back into text."""
 
     numbers: range
-    one: Callable[[int], str]
+    format_host: Callable[[int], str]
     """Returns the word for the single host with this number."""
-    several: Callable[[int, int], str]
+    format_subrange: Callable[[int, int], str]
     """Returns the word for the hosts from a first to a last number, in the syntax that the operator chose."""
 
 
@@ -43,7 +43,7 @@ def expand(word: str) -> list[str]:
     Raises `Wrong`, the exception for invalid inventory text, if the range is invalid.
     """
     host_range = _parse(word)
-    return [host_range.one(number) for number in host_range.numbers] if host_range else [word]
+    return [host_range.format_host(number) for number in host_range.numbers] if host_range else [word]
 
 
 def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
@@ -56,8 +56,8 @@ def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str
     if not host_range:
         return list(change(word))
 
-    replacements = {number: list(change(host_range.one(number))) for number in host_range.numbers}
-    unchanged = {number for number in host_range.numbers if replacements[number] == [host_range.one(number)]}
+    replacements = {number: list(change(host_range.format_host(number))) for number in host_range.numbers}
+    unchanged = {number for number in host_range.numbers if replacements[number] == [host_range.format_host(number)]}
     if len(unchanged) == len(host_range.numbers):
         return [word]
 
@@ -65,7 +65,7 @@ def replace_hosts(word: str, change: Callable[[str], Sequence[str]]) -> list[str
     for is_unchanged, group in groupby(host_range.numbers, key=lambda number: number in unchanged):
         numbers = list(group)
         if is_unchanged and len(numbers) > 1:
-            words.append(host_range.several(numbers[0], numbers[-1]))
+            words.append(host_range.format_subrange(numbers[0], numbers[-1]))
         else:
             words += [entry for number in numbers for entry in replacements[number]]
     return words
@@ -99,8 +99,8 @@ def _parse_number_range(match: re.Match[str]) -> _Range:
     width = len(match["first"])
     return _Range(
         range(int(match["first"]), int(match["last"]) + 1),
-        one=lambda number: _replace_match(match, f"{number:0{width}}"),
-        several=lambda first, last: _replace_match(match, f"[{first:0{width}}:{last:0{width}}]"),
+        format_host=lambda number: _replace_match(match, f"{number:0{width}}"),
+        format_subrange=lambda first, last: _replace_match(match, f"[{first:0{width}}:{last:0{width}}]"),
     )
 
 
@@ -117,7 +117,11 @@ def _parse_address_range(match: re.Match[str]) -> _Range:
     def format_subrange(first: int, last: int) -> str:
         return _replace_match(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted_prefix)}")
 
-    return _Range(numbers, one=lambda number: _replace_match(match, str(IPv4Address(number))), several=format_subrange)
+    return _Range(
+        numbers,
+        format_host=lambda number: _replace_match(match, str(IPv4Address(number))),
+        format_subrange=format_subrange,
+    )
 
 
 def _replace_match(match: re.Match[str], text: str) -> str:

@@ -70,17 +70,17 @@ class SecretKind(Kind):
             return reader.error(node, f"the environment variable {name} is not set", expected=f"export {name}=…")
         return self._create_secret(f"env:{name}", value, node, reader)
 
-    def _read_file(self, text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
+    def _read_file(self, path_text: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
         """Return the `Secret` in the file at `path_text`, without a final line break, or report an error.
 
         An unreadable or empty file is an error only if the secret is required. A warning is reported if other users can
         access the file.
         """
-        reference = f"file:{text}"
-        if not text or not text.isprintable():
+        reference = f"file:{path_text}"
+        if not path_text or not path_text.isprintable():
             return reader.error(node, "`file:` needs a path", expected="file:PATH")
 
-        path = register_file(text, reader)
+        path = register_file(path_text, reader)
         try:
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:

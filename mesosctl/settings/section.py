@@ -63,9 +63,9 @@ class Section(Kind):
             key = self._keys_by_name_or_synonym.get(word)
             if key is None:
                 # The key that was probably meant counts as present, so that one typo causes one message.
-                meant = self._report_unknown_key(word, word_node, value_node, path, reader)
-                spellings.setdefault(meant, word)
-                reader.invalidate((*path, meant))
+                intended_key = self._report_unknown_key(word, word_node, value_node, path, reader)
+                spellings.setdefault(intended_key, word)
+                reader.invalidate((*path, intended_key))
             elif key.name in spellings and spellings[key.name] in self._keys_by_name_or_synonym:
                 # The file sets the same key twice, under two valid names. (If the earlier word was a typo, it has been
                 # reported already, and the next branch reads the key.)
@@ -113,18 +113,18 @@ class Section(Kind):
             )
             return ""
 
-        meant = find_closest_match(word, self._keys_by_name_or_synonym)
+        closest_word = find_closest_match(word, self._keys_by_name_or_synonym)
         # If no key of this section is close, `reader.elsewhere` suggests a key of that name in another section.
         reader.error(
             word_node,
             f"unknown key `{word}`{where}",
             expected="one of " + ", ".join(self.keys),
-            suggestion=meant or reader.elsewhere(word),
+            suggestion=closest_word or reader.elsewhere(word),
         )
         # The message quotes the line. If the misspelled key is `password`, for example, that line contains a secret.
-        if meant and self._keys_by_name_or_synonym[meant].kind.secret:
+        if closest_word and self._keys_by_name_or_synonym[closest_word].kind.secret:
             reader.hide(value.mark)
-        return self._keys_by_name_or_synonym[meant].name if meant else ""
+        return self._keys_by_name_or_synonym[closest_word].name if closest_word else ""
 
     def schema(self) -> dict[str, Any]:
         """Return the JSON Schema of the section, in which the synonyms of a key appear as deprecated keys."""
