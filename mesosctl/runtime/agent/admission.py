@@ -1,8 +1,8 @@
 """Decides whether the agent rejects the tasks that the master has sent to it.
 
-`core.py` calls these checks before it launches anything. The agent rejects a task rather than run it in another way
-than was requested. A rejection is a pair: the terminal state for the tasks, and an `Ending` with the reason and the
-message for their status update.
+`core.py` calls these checks before it launches anything. If the agent cannot run a task exactly as requested, it
+rejects the task. A rejection is a pair of the tasks' terminal state and an `Ending`. The `Ending` holds the reason and
+the message for their last status update.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.runtime.task_fields import describe_unsupported_field, place_of
 def explain_unsupported_executor(executor: ExecutorInfo) -> str | None:
     """Return why this agent cannot run an executor, or None if it can.
 
-    The agent checks this itself, because a master of an earlier release checks less.
+    The master makes these checks too, but a master of an older mesosctl release lacks some of them.
     """
     if not is_file_name(executor.executor_id.value):
         return f"'{executor.executor_id.value}' cannot be used as a directory name"
@@ -47,9 +47,9 @@ def reject_if_volume_unusable(
 def reject_if_unauthorized(
     framework: FrameworkInfo, tasks: tuple[TaskInfo, ...], acls: Acls | None, *, group: bool
 ) -> tuple[TaskState, Ending] | None:
-    """Return a rejection if the access control lists forbid the framework to run a task as that task's user, or None.
+    """Return a rejection if the ACLs forbid the framework to run one of the tasks as that task's Unix user.
 
-    `group` says whether the tasks were launched as a task group.
+    Returns None if all tasks are allowed. `group` says whether the tasks were launched as a task group.
     """
     permit = Permit(acls, framework.principal)
     users = (user for task in tasks for user in users_of_task(task, framework))
@@ -69,11 +69,13 @@ def reject_if_executor_unavailable(
     *,
     expected: bool,
 ) -> tuple[TaskState, Ending] | None:
-    """Return a rejection if the executor `info` is unsupported or has stopped, or its framework is being shut down.
+    """Return a rejection if the tasks' executor is unsupported or has stopped, or the framework is being shut down.
 
-    Returns None if the tasks can run. `executor` is the agent's record of the executor with that id, if it has one.
-    `expected` means that the master believes the executor to be running. The agent must not start a new executor then,
-    because the master has not accounted for a new executor's resources.
+    Returns None if the tasks can run. `info` describes the executor that the tasks ask for. `executor` is the agent's
+    record of that executor, or None if the agent has not started it.
+
+    `should_be_running` means that the master believes that the executor is running already. In that case the agent must
+    not start a new executor, because the master has not accounted for a new executor's resources.
     """
     if problem := explain_unsupported_executor(info):
         return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, problem)

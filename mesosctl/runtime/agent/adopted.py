@@ -1,7 +1,7 @@
 """Watches the executors that keep running when the agent is restarted.
 
-The new agent process "adopts" them. They are not its children, so it can notice that one has exited, but cannot get its
-exit status.
+The new agent process "adopts" these executors. They are not its child processes. So the agent can notice that an
+executor has exited, but cannot get the exit status.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 UNKNOWN_STATUS = -1
 """The exit status of a process that is not a child of this agent."""
 Exited = Callable[[str, int], None]
-"""A callback that gets a container's id, and the waitpid(2) status of its first process or UNKNOWN_STATUS."""
+"""A callback that gets a container's id and an exit status. That is a status from waitpid(2), or UNKNOWN_STATUS."""
 
 
 class AdoptedProcesses:
@@ -30,10 +30,11 @@ class AdoptedProcesses:
     def adopt(self, container_id: str, pid: int, started: int | None) -> None:
         """Watch a container's first process, and report its exit with UNKNOWN_STATUS.
 
-        If the process is already gone, that is reported at once. `started` is its start time (see `start_time`), which
-        distinguishes it from a later process with the same pid.
+        If the process is already gone, the exit is reported at once. `started` is the process's start time. It
+        distinguishes the process from a later one with the same pid.
         """
-        # Begin to watch before comparing the start time, so that both concern the same process.
+        # Begin to watch before comparing the start time. In the other order, the pid could be reused between the two
+        # steps, and we would watch the wrong process.
         exited = watch_exit(pid)
         if started is None or start_time(pid) != started:
             exited.cancel()
@@ -57,8 +58,9 @@ class AdoptedProcesses:
     def _clean_up(self) -> None:
         """Kill what is left in the sessions of the processes that have just exited, and then report their exits."""
         just_exited, self._just_exited = self._just_exited, {}
-        # Each process was the leader of a session. If its pid belongs to another process by now, that session is empty,
-        # because Linux reuses the pid only then. Such a pid must be skipped, or the other process would be killed.
+        # Each process was the leader of a session, so its pid is also the session's id. Skip a pid that belongs to a
+        # new process by now, or that process would be killed. Nothing is missed, because Linux does not reuse a pid
+        # while its session has any process left.
         session_leaders = [pid for pid, started in just_exited.values() if start_time(pid) in (None, started)]
         kill_all(*session_leaders)
         for container_id in just_exited:

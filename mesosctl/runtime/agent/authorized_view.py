@@ -1,8 +1,10 @@
 """Applies a caller's permissions (a `Permit`) to the HTTP API of an agent.
 
 `make_authorized_view` hides the frameworks, executors and tasks that the access control lists (ACLs) do not let the
-caller see. The `check_…` functions decide which containers the caller may use or launch. A caller is either a user who
-has logged in, or an executor, whose `Principal` then has the id of its own container.
+caller see. The `check_…` functions decide which containers the caller may use or launch.
+
+A caller is either a user who has logged in, or an executor. Only for an executor is `caller.container_id` set, to the
+id of the executor's own container.
 """
 
 from __future__ import annotations
@@ -26,10 +28,10 @@ _VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 
 def make_authorized_view(agent: Agent, permit: Permit) -> Agent:
-    """Return a copy of the agent with only the records that the caller may see.
+    """Return a shallow copy of the agent with only the records that the caller may see.
 
-    If the ACLs hide nothing, return the agent itself. Read the result at once, because it shares its records with the
-    live agent, which may change them.
+    If the ACLs hide nothing, return the agent itself. Do not keep the result for later, because it shares its records
+    with the live agent, which may change them.
     """
     if permit.acls is None:
         return agent
@@ -59,17 +61,17 @@ def may_view_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -
 
 
 def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
-    """Return the user of an executor's container, for access control lists."""
+    """Return the Unix user of an executor's container. ACL rules about the container are matched against this user."""
     command = executor.info.command
     return (command.user if command else None) or framework.info.user
 
 
 def check_access_to_task(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:
-    """Raise Refusal (403) unless a user who is not an administrator may run a command inside a task's container.
+    """Raise Refusal (403) unless the caller, who is not an administrator, may run a command in a task's container.
 
-    The command runs in the nested container `container_id`, as the Unix user `user`. Only an account of the kind
-    `deploy` may do that, only in the apps of its own Marathon groups, and only if it cannot act as root on the host
-    from there.
+    The command would run in the nested container `container_id`, as the Unix user `user`. The caller needs an account
+    of the kind `deploy`. The task's app must be in one of that account's Marathon groups. And the command must not be
+    able to act as root on the host.
     """
     _, executor = agent.registry.find_container(root_of(container_id).value) or (None, None)
     if container_id.parent is None or executor is None or not permit.may_deploy(app_of(executor)):
@@ -95,9 +97,11 @@ def check_container(
 ) -> None:
     """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
-    An executor may only act within its own container. Other callers need the permission for the user of the container's
-    executor. A standalone container is a top-level one that has no executor. For such a container, the action
-    `standalone` is checked instead, if it is given.
+    An executor may only act within its own container. For other callers, the ACLs must allow the action on the Unix
+    user of the container's executor.
+
+    A top-level container without an executor is called "standalone". For such a container, `standalone_action` is
+    checked instead of `action`, if it is given.
     """
     root = root_of(container_id)
     if caller and caller.container_id:
@@ -121,8 +125,8 @@ def check_launch(
 ) -> None:
     """Raise Refusal (403) unless the caller may launch a container with this command.
 
-    `action` is the prefix of two ACL actions, such as `launch_nested_containers`. One is checked for the user of the
-    parent container, and the other for the user of the command.
+    `action` is the prefix of two ACL actions, such as `launch_nested_containers`. `…_under_parent_with_user` is checked
+    for the Unix user of the parent container, and `…_as_user` for the Unix user of the command.
     """
     under_parent, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
     check_container(agent, permit, caller, container_id, under_parent, "launch_standalone_containers")
@@ -137,8 +141,8 @@ def check_launch(
 def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: ContainerID, user: str | None) -> None:
     """Raise Refusal (403) if an executor would gain rights on the host by launching this container as `user`.
 
-    An executor may use its own user and the users of its tasks, or any user if it runs as root. For every other user,
-    the ACLs must have rules for the action `run_tasks`, and must allow that user.
+    An executor may launch containers as its own user, or as the user of one of its tasks. An executor that runs as root
+    may choose any user. In all other cases, the ACLs must have rules for the action `run_tasks`, and must allow `user`.
     """
     running = agent.registry.find_container(root_of(container_id).value)
     if running is None or container_id.parent is None:
@@ -181,7 +185,7 @@ def _copy_visible_tasks(framework: FrameworkRecord, executor: ExecutorRecord, pe
     """Return a copy of an executor's record with only the tasks that the caller may see."""
 
     def is_visible(task: TaskRecord) -> bool:
-        # The task's user is that of its command, or else that of its executor's command, or else the framework's.
+        # A task's user comes from its command, or else from its executor's command, or else from the framework.
         commands = (task.info.command, task.info.executor and task.info.executor.command)
         users = (command.user for command in commands if command and command.user)
         return permit.allows("view_tasks", next(users, None) or framework.info.user)

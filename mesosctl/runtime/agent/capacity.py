@@ -1,8 +1,10 @@
-"""Helps an agent that has fewer resources than its tasks and reservations hold, as after its machine was shrunk.
+"""Helps an agent whose tasks and reservations hold more resources than it has, for example after losing memory.
 
-Dropping a reservation could lose the volume of a database, and a master admits an agent only if the agent's resources
-contain its reservations. So the agent overstates its resources: it "claims" as much as is held, although it has less.
-Nothing of that resource is then left to offer. The agent lowers its claim again as tasks and reservations are released.
+The agent must not drop a reservation, because that could lose the volume of a database. But a master admits an agent
+only if the agent's resources include all its reservations.
+
+So the agent overstates its resources. If 8 GB of memory are held and the machine has 6 GB, the agent "claims" 8 GB. No
+memory is then left to offer. The agent lowers its claim again as tasks and reservations are released.
 """
 
 from __future__ import annotations
@@ -19,10 +21,11 @@ _IN_MEGABYTES = ("mem", "disk")
 
 
 def sum_held_resources(checkpointed: Iterable[Resource], executors: Iterable[ExecutorRecord]) -> Resources:
-    """Return the dynamic reservations and volumes (`checkpointed`), plus what executors and tasks use outside them.
+    """Return all resources that are held by reservations, volumes, executors and tasks.
 
-    For a task that is run by the built-in command executor, only the task counts. The master does not count that
-    executor's own resources either.
+    `checkpointed` lists the dynamic reservations and persistent volumes. What an executor or task uses of those is
+    counted only once. The resources of the built-in command executor are not counted, because the master does not count
+    them either. Only its task counts.
     """
     parts: list[Resources] = []
     for executor in executors:
@@ -32,9 +35,7 @@ def sum_held_resources(checkpointed: Iterable[Resource], executors: Iterable[Exe
 
 
 def find_shortfalls(real: Resources, claimed: Resources) -> Iterator[SetAside]:
-    """Yield a `SetAside`, a report for operators, for each resource of which the agent claims more than it really
-    has.
-    """
+    """Yield a report for operators (a `SetAside`) for each resource where `claimed` exceeds the `real` amount."""
     amounts = dict(real.items())
     for kind, amount in claimed.items():
         if kind not in amounts or not covers(amounts[kind], amount):

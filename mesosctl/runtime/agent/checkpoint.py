@@ -1,7 +1,7 @@
 """Defines and writes the agent's checkpoint: the files in `work_dir/meta` from which a restarted agent recovers.
 
-The layout is that of Apache Mesos (src/slave/paths.hpp), but the files are encoded as JSON. A "run" is one container
-of an executor. Mesos does not have the files that are marked with *. Their modules are in this folder.
+The layout follows Apache Mesos (src/slave/paths.hpp), but the files are encoded as JSON. Files that are marked with *
+do not exist in Mesos. A "run" is one start of an executor, in one container.
 
     boot_id
     starts *                                    how often the agent has started, and the version of the file format
@@ -49,13 +49,13 @@ RUN_INFO = "run.info"
 FORKED_PID = "pids/forked.pid"
 LIBPROCESS_PID = "pids/libprocess.pid"
 SENTINEL = "executor.sentinel"
-"""Exists once the run is completed."""
+"""An empty file that marks a run as completed."""
 TASK_INFO = "task.info"
 TASK_UPDATES = "task.updates"
 
 
 class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
-    """`run.info`: the fields of an `ExecutorRecord` besides its ExecutorInfo."""
+    """`run.info`: the details of an executor's run. With `executor.info`, they restore the agent's `ExecutorRecord`."""
 
     directory: str = field(name="directory")
     user: str | None = field(name="user")
@@ -65,13 +65,15 @@ class RunInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     recovery_timeout: float | None = field(name="recovery_timeout", default=None)
     """How many seconds the executor waits for an absent agent before it stops its tasks.
 
-    `mesosctl stop-cluster` uses this to tell the operator by when the agent must be back. Releases before 0.6 did not
-    write it.
+    `mesosctl stop-cluster` uses this to tell the operator how soon the agent must be back. It is None if the file was
+    written by mesosctl before 0.6.
     """
 
 
 class Forked(msgspec.Struct, frozen=True):
-    """`forked.pid`: the first process of a container. Its start time (see `start_time`) guards against reused pids."""
+    """`forked.pid`: the first process of a container. Its start time tells it from a later process with the same
+    pid.
+    """
 
     pid: int = field(name="pid")
     started: int | None = field(name="started")
@@ -94,7 +96,7 @@ def agent_folder(agent_id: str) -> str:
 
 
 def framework_folder(framework_id: str) -> str:
-    """Return the path of a framework's folder. Like those of executors and runs, it is relative to `agent_folder`."""
+    """Return the path of a framework's folder. This and the next two paths are relative to `agent_folder`."""
     return f"frameworks/{_escape_id(framework_id)}"
 
 
@@ -118,9 +120,10 @@ def is_file_name(text: str) -> bool:
 
 
 def to_storable_name(name: str) -> str:
-    """Return a name unchanged, or its SHA-256 digest if it is too long for a file name or contains a NUL.
+    """Return the name unchanged, or its SHA-256 digest if it is too long for a file name or contains a NUL.
 
-    Nothing is lost by that, because recovery reads ids from the content of files, never from their names.
+    It does not matter that the digest cannot be turned back into the name. Recovery reads ids from the content of
+    files, never from their names.
     """
     encoded = name.encode()
     return name if len(encoded) <= NAME_BYTES and b"\0" not in encoded else f"%{hashlib.sha256(encoded).hexdigest()}"
@@ -129,8 +132,8 @@ def to_storable_name(name: str) -> str:
 class Store(Protocol):
     """The storage for the checkpoint.
 
-    `save` and `register` return once the file is safely on disk. For the guarantees of the other methods, see
-    `Journal`.
+    `save` and `register` return once the file is safely on disk. `put`, `add` and `remove` only queue their change. The
+    implementation, `Journal`, holds back the agent's messages and launches until the queued changes are on disk.
     """
 
     def save(self, path: str, content: bytes) -> None:
@@ -146,16 +149,14 @@ class Store(Protocol):
         """Replace a file in the agent's folder."""
 
     def add(self, path: str, line: bytes) -> None:
-        """Append a line to a file in the agent's folder. Not allowed in the folder of a run that has its `SENTINEL`
-        file.
-        """
+        """Append a line to a file in the agent's folder. This is not allowed for the files of a completed run."""
 
     def remove(self, folder: str) -> None:
         """Delete a folder in the agent's folder."""
 
 
 class NoStore:
-    """Writes nothing."""
+    """A `Store` that writes nothing."""
 
     def save(self, path: str, content: bytes) -> None: ...
 

@@ -1,20 +1,29 @@
 """The agent's garbage collector, which frees space on disks that fill up.
 
-Nothing else in the agent deletes anything for lack of space. Each part of the agent that keeps files (an `Owner`, see
-`garbage.py`) lists what it could do without, and takes care of expiry by age itself. In one "round", the collector goes
-through the kinds of garbage, beginning with the cheapest to lose. It deletes an item only while the file system of that
-item is under enough pressure. `Pressure` compares the free space with the "headroom", the fraction to keep free.
+Each part of the agent that keeps files, such as the download cache, is an `Owner` (see `garbage.py`). An owner lists
+its "garbage": the items that could be deleted. Owners delete expired items themselves, but only this collector deletes
+anything for lack of space.
 
-    cached files, finished containers, unused images        from `Pressure.FILLING` (close to the headroom)
-    old sandboxes                                           from `Pressure.SHORT` (less than the headroom is free)
-    recent sandboxes, anonymous volumes, the trash          from `Pressure.SHORT`, if that lowers the pressure
-    trash that is less than a day old                       at `Pressure.FULL`, if that lowers the pressure
+The "headroom" is the fraction of each disk that should stay free. A disk's `Pressure` rises as the disk fills:
 
-The trash holds the data of destroyed persistent volumes. The last two rows are "valuable": users would miss them. If
-other programs have filled a disk, deleting all valuable items may not lower its pressure, and then they are kept. They
-are also kept while the collector waits for Docker or a framework to say whether something cheaper can be deleted.
+    FILLING    the free space is close to the headroom
+    SHORT      less than the headroom is free
+    FULL       writes fail, or are about to
 
-A "place" is a directory that stands for the file system on which it lies. A "device" is the number of a file system.
+In one "round", the collector goes through the kinds of garbage, beginning with the cheapest to lose. It deletes an item
+only while the item's disk is under enough pressure. The "trash" is the data of destroyed persistent volumes.
+
+    garbage                                                    is deleted at this pressure or higher
+    cached files, finished containers, unused images           FILLING
+    old sandboxes                                              SHORT
+    recent sandboxes, Docker's anonymous volumes, the trash    SHORT, and only if that helps
+    trash that is less than a day old                          FULL, and only if that helps
+
+The last two rows are "valuable": users would miss them. If other programs have filled a disk, even deleting all
+valuable items may not lower its pressure. In that case the items are kept. They are also kept while the collector waits
+for Docker or a framework to say whether something cheaper can be deleted.
+
+In the code, a "place" is any directory on the disk in question, and a "device" is the disk's number (`st_dev`).
 """
 
 from __future__ import annotations
@@ -37,19 +46,22 @@ log = logging.getLogger(__name__)
 
 _CHEAP_KINDS = (Kind.CACHED_FILE, Kind.CONTAINER, Kind.IMAGE)
 _VALUABLE_KINDS = (Kind.RECENT_SANDBOX, Kind.CONTAINER_WITH_DATA, Kind.TRASH, Kind.WAITING_DATA)
-"""`CONTAINER_WITH_DATA` is a finished Docker container with data in anonymous volumes. `WAITING_DATA` is an item of the
-trash that is being restored, and waits for its app.
+"""The valuable kinds, cheapest first. `Kind` is an ordered enum, so a more valuable kind compares as greater.
+
+`CONTAINER_WITH_DATA` is a finished Docker container with data in anonymous volumes. `WAITING_DATA` is the most valuable
+part of the trash: an operator is restoring it, and it waits for its app to get a new volume.
 """
 
 _POLL_SECONDS = 1.0
 _FULL_DISK_INTERVAL_SECONDS = 5.0
-"""The interval of the rounds while a disk is full."""
+"""The interval between rounds while a disk is full."""
 _GROWTH_FOR_EARLY_ROUND = 0.01
-"""If a disk under pressure has filled by this fraction of its size since the last round, the next begins at once."""
+"""A round begins early if a disk under pressure has filled by this fraction of its size since the last round."""
 _ANSWER_TIMEOUT_SECONDS = 60.0
-"""How long valuable data on a full disk is spared while it is unknown whether something cheaper can be deleted.
+"""How long a full disk keeps its valuable data while the collector waits to learn if something cheaper can be deleted.
 
-An agent that has just started, for example, cannot ask frameworks until it has registered.
+For example, only the frameworks know which images they need. An agent that has just started cannot ask them until it
+has registered.
 """
 _NEGLIGIBLE_FRACTION = 0.005
 """Recent sandboxes are kept if together they take up less than this fraction of a disk."""
@@ -66,14 +78,16 @@ class _Round:
     last_kind: Kind
     """The most valuable kind of garbage that may be deleted."""
     device: int | None = None
-    """The only file system to free, if not all."""
+    """If set, the round frees only this disk."""
     removed: int = 0
     """The number of items deleted so far."""
     undecided: set[int] = field(default_factory=set)
-    """The devices that hold garbage of which the owner cannot say yet whether it is needed."""
+    """The disks with an item that may or may not be garbage, because its owner is still waiting for an answer."""
 
     def find_disks_under_pressure(self, places: Iterable[Path], least: Pressure) -> dict[int, DiskSpace]:
-        """Return, by device, the file systems of these paths that are under at least the pressure `least`."""
+        """Return, by device, the disks of these places that belong to this round and are under at least
+        `min_pressure`.
+        """
         return {
             device: space
             for device, space in _measure_file_systems(places).items()
@@ -82,20 +96,24 @@ class _Round:
 
 
 class Collector:
-    """Watches the disks of its owners, and deletes their garbage when space runs short.
+    """Watches the disks on which the `Owner`s keep files, and deletes garbage when space runs short.
 
     The methods do not raise exceptions. Whatever cannot be listed or deleted is logged and skipped.
     """
 
     def __init__(self, headroom: float, monotonic: Callable[[], float]) -> None:
-        """`headroom` is the fraction of each disk to keep free. If it is 0, the trash is kept even on a full disk."""
+        """`headroom` is the fraction of each disk to keep free.
+
+        If it is 0, regular rounds delete no anonymous volumes and no trash, even on a full disk.
+        """
         self._owners: list[Owner] = []
         self._headroom = headroom
         self._monotonic = monotonic
         self._collecting = asyncio.Lock()
         self._sizes: dict[tuple[Kind, str], Amount] = {}
-        """Cached sizes of the valuable items. Their files no longer change, and the same items may be candidates in
-        every round for months.
+        """The sizes of the valuable items, by kind and name.
+
+        They are cached because the items no longer change, and may be candidates in every round for months.
         """
         self._undecided_since: dict[int, float] = {}
         """For each device, when the collector began to wait for an answer about cheaper garbage."""
@@ -104,9 +122,9 @@ class Collector:
         self._owners += owners
 
     async def run(self, interval: float, reserve: Reserve) -> None:
-        """Poll the disks forever, and collect garbage when one comes under pressure.
+        """Poll the disks forever, and run a round when a disk comes under pressure.
 
-        While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, also refill
+        While the pressure lasts, the round is repeated every `interval` seconds. Before each poll, this also refills
         `reserve`, the disk space that the agent holds back for its own files.
         """
         last_round_at = -math.inf
@@ -129,14 +147,15 @@ class Collector:
                 self._undecided_since.clear()
 
     async def collect(self) -> None:
-        """Run one round on all disks, and relieve them as far as possible."""
+        """Run one regular round on all disks."""
+        # The first choice allows all kinds. The second spares anonymous volumes and the trash.
         last_kind = Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX
         await self._run_round(_Round(self._headroom, last_kind))
 
     async def make_room(self, place: Path) -> bool:
-        """Free a further tenth of the disk that holds `place`, after something did not fit on it.
+        """Free a further tenth of the disk that holds `place`, after a write to that disk has failed for lack of space.
 
-        The trash is spared. Returns whether anything was deleted.
+        The trash is not deleted. Returns whether anything was deleted.
         """
         for device, space in _measure_file_systems([place]).items():  # at most one
             headroom = space.free_part + _ROOM_FOR_A_RETRY
@@ -146,14 +165,14 @@ class Collector:
     async def relieve_full_disk(self, place: Path) -> None:
         """Make room for a starting agent if the disk that holds `place` is full.
 
-        Volumes and the trash are spared. They must not go before unused images, and an agent that is still starting
-        cannot ask the frameworks which images are unused.
+        Anonymous volumes and the trash are not deleted. Unused images would have to be deleted first, but an agent that
+        is still starting cannot ask the frameworks which images are unused.
         """
         for device in _measure_file_systems([place]):
             await self._run_round(_Round(headroom=0.0, last_kind=Kind.RECENT_SANDBOX, device=device))
 
     async def delete_cheapest_valuable(self, place: Path) -> bool:
-        """Delete one valuable item, the cheapest, from the full disk that holds `place`. Returns whether there was one.
+        """Delete the cheapest valuable item from the full disk that holds `place`. Returns whether an item was deleted.
 
         This is the last resort of an agent that cannot start otherwise.
         """
@@ -176,10 +195,10 @@ class Collector:
         return _measure_file_systems(places)
 
     def _is_due(self, space: DiskSpace, after_last_round: DiskSpace | None, waited: float, interval: float) -> bool:
-        """Check whether a disk calls for a new round, `waited` seconds after the last one.
+        """Check whether a disk needs a new round, `waited` seconds after the last round.
 
-        A round lists all sandboxes and asks the frameworks, so it is repeated before its interval only if the disk has
-        become fuller.
+        A round is expensive, because it lists all sandboxes and asks the frameworks. So it is repeated early only if
+        the disk has become fuller.
         """
         pressure = space.pressure(self._headroom)
         if pressure is Pressure.NONE:
@@ -204,7 +223,7 @@ class Collector:
         return round.removed > 0
 
     async def _free(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> None:
-        """Delete garbage of these kinds for as long as its disk is under at least the pressure `least`."""
+        """Delete each item of these kinds if its disk is still under at least `min_pressure`."""
         # The kinds are listed one at a time, because deleting a container may leave its image unused.
         for kind in kinds:
             for garbage in await self._list_garbage(round, (kind,), least):
@@ -214,16 +233,17 @@ class Collector:
     async def _free_valuable(self, round: _Round) -> None:
         """Delete valuable data, the cheapest first, but only from disks where that helps.
 
-        An item is deleted if deleting all remaining candidates would lower the pressure on its disk, and the collector
-        is not waiting for an answer about cheaper garbage there.
+        An item is deleted under two conditions. Deleting all remaining candidates would lower the pressure on the
+        item's disk. And the collector is not waiting to learn whether something cheaper on that disk can be deleted.
         """
         kinds = [kind for kind in _VALUABLE_KINDS if kind <= round.last_kind]
         candidates = await self._list_garbage(round, kinds, Pressure.SHORT)
         self._sizes = await asyncio.to_thread(self._measure_sizes, candidates)
         candidates = self._spare_negligible_sandboxes(round, candidates)
 
-        # The space that the remaining candidates take up, by device. A full disk may lose all of them, but a disk that
-        # is only short of space keeps the trash that is less than a day old.
+        # How much space deleting the remaining candidates would free, by device. On a full disk, every candidate may be
+        # deleted. On a disk that is only short of space, trash that is less than a day old (`needs_full_disk`) does not
+        # count.
         freeable_if_full: dict[int, Amount] = {}
         freeable_if_short: dict[int, Amount] = {}
 
@@ -252,10 +272,10 @@ class Collector:
                     await self._free(round, (Kind.IMAGE,), Pressure.FILLING)
 
     def _spare_negligible_sandboxes(self, round: _Round, candidates: list[Garbage]) -> list[Garbage]:
-        """Return the candidates, without the recent sandboxes if deleting all of those would free next to nothing.
+        """Return the candidates, but without the recent sandboxes if deleting all of them would free next to nothing.
 
-        Otherwise a disk that runs short after every deployment would never keep the logs of a failed deployment. If a
-        disk is full, the sandboxes are not spared.
+        Otherwise a disk that runs short after every deployment would never keep the logs of a failed deployment. On a
+        full disk, the sandboxes always remain candidates.
         """
         sandboxes = [garbage for garbage in candidates if garbage.kind is Kind.RECENT_SANDBOX]
         totals: dict[int, Amount] = {}
@@ -285,10 +305,10 @@ class Collector:
         return not space.is_full or waited < _ANSWER_TIMEOUT_SECONDS
 
     async def _list_garbage(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> list[Garbage]:
-        """Return the garbage of these kinds that can be deleted from disks under at least the pressure `least`.
+        """Return the garbage of these kinds that can be deleted from disks under at least `min_pressure`.
 
         Owners that have no such disk are not asked. If an owner cannot say yet whether an item is needed, the item is
-        left out and its disks are added to `round.undecided`.
+        left out, and its disks are added to `round.undecided_devices`.
         """
         listed: list[Garbage] = []
         for kind in kinds:
@@ -297,7 +317,7 @@ class Collector:
                     if round.find_disks_under_pressure(await owner.list_places(), least):
                         listed += await owner.list_garbage(kind)
 
-        # Many items have the same places, which are therefore measured only once.
+        # Many items have the same places. Measure each combination of places only once.
         distinct_places = {garbage.places for garbage in listed}
         disks_by_places = {places: round.find_disks_under_pressure(places, least) for places in distinct_places}
 
@@ -322,7 +342,9 @@ class Collector:
             round.removed += 1
 
     def _measure_sizes(self, candidates: Iterable[Garbage]) -> dict[tuple[Kind, str], Amount]:
-        """Return the size of each candidate, from the cache if possible. Those that cannot be measured are left out."""
+        """Return the size of each candidate, from the cache if possible. A candidate that cannot be measured is left
+        out.
+        """
         sizes = {}
         for garbage in candidates:
             key = garbage.kind, garbage.name

@@ -22,7 +22,7 @@ _MAX_COMMAND_LENGTH = 15
 
 def make_command_executor(framework_id: FrameworkID, task: TaskInfo) -> ExecutorInfo:
     """Return the ExecutorInfo for a task that has a command and no executor. The executor gets the task's id."""
-    # All resources of a task are allocated to the same role, and the executor's must be too.
+    # All resources of a task are allocated to one role. The executor's resources must have the same role.
     allocation = next((resource.allocation_info for resource in task.resources), None)
     description = _describe_command(task.command or CommandInfo())
 

@@ -1,11 +1,10 @@
 """Carries out the agent's decisions: prepares sandboxes, starts and destroys containers, and sends messages.
 
-The `Agent` in `core.py` decides without doing any I/O, and acts through the interface `AgentEffects`. `Containers` is
-the real implementation of that interface. It passes each container to a containerizer, which runs it as plain processes
-(`mesos`) or in Docker (`docker`), and it tells the `Agent` when a container has started, failed or exited.
+The `Agent` in `core.py` makes decisions without doing any I/O. It acts through the interface `AgentEffects`, and
+`Containers` is the real implementation of that interface.
 
-The "fork server" is a helper process that starts executors quickly. An "adopted" executor was started by an earlier
-agent process, and has survived the restart. An `Ending` is the reason and the message for the last status of a task.
+`Containers` passes each container to a containerizer. The containerizer `mesos` runs plain processes, and `docker` uses
+the Docker engine. `Containers` then tells the `Agent` when the container has started, failed or exited.
 """
 
 from __future__ import annotations
@@ -103,8 +102,8 @@ class Containers:
         """Set up the containerizers, the fetcher, the `Agent` and its connection to the master.
 
         The `Agent` and this object refer to each other, so the caller passes the factories `make_agent` and `connect`
-        instead of finished objects. Must be called in a running event loop. Raises ValueError if a flag is invalid or
-        cannot be obeyed.
+        instead of finished objects. Must be called in a running event loop. Raises ValueError if a flag is invalid, or
+        asks for something that this host cannot do.
         """
         self._tokens = tokens
         self._volumes = volumes
@@ -117,9 +116,11 @@ class Containers:
         self._flags = flags
         self._address = address
         self._streams = streams
+        # "Adopted" executors were started by an earlier agent process, and have survived the restart.
         self._adopted = AdoptedProcesses(self._on_exited)
 
         names = [name.strip() for name in flags.containerizers.split(",") if name.strip()]
+        # The fork server is a helper process that starts executors quickly.
         self._fork_server = ForkServer(self._on_spawned, self._on_exited, [DOCKER_MODULE] if DOCKER in names else [])
         self.fetcher = Fetcher(flags, self._fork_server)
         self._collector = collector
@@ -155,7 +156,7 @@ class Containers:
         )
 
     def _make_containerizer(self, name: str) -> Containerizer:
-        """Create the containerizer `name` from the flag `containerizers`. Raises ValueError for an unknown one."""
+        """Create a containerizer by its name in the flag `containerizers`. Raises ValueError if the name is unknown."""
         clock = LoopClock()
         if name == MESOS:
             return MesosContainerizer(self._isolators, self._fork_server, clock, self._on_limit_exceeded)
@@ -183,18 +184,20 @@ class Containers:
             for _, executor in self.agent.registry.executors()
             if executor.state is not ExecutorState.TERMINATED
         ]
+        # Delete the secret files of containers that ended while the agent was down.
         self._secrets.remove_others({executor.container_id for executor in adopted})
         start_one_off(self._recover(adopted))
 
-        # Agents up to release 0.6.0 set `memory.low` on the cgroups of tasks, which proved harmful. Clear it.
+        # Up to mesosctl 0.6.0, agents set `memory.low` on the cgroups of tasks, which proved harmful. Clear that
+        # setting.
         flags = self._flags
         start_one_off(
             asyncio.to_thread(unprotect_own_groups, flags.cgroups_hierarchy, flags.cgroups_root, flags.work_dir)
         )
 
         if self._docker:
-            # Before it deletes images, the agent asks the frameworks which ones they need. Connect both ends of that
-            # exchange.
+            # Before the agent deletes images, it asks the frameworks which images they need. The questions and answers
+            # travel through the master.
             self.master.recipients[needed_images.EXECUTOR_ID.value] = self._docker.images.handle_answer
             self._docker.images.send = self.master.send
             self._collector.watch(self._docker.garbage)
@@ -280,9 +283,10 @@ class Containers:
             await containerizer.close()
 
     def destroy_all(self) -> None:
-        """Destroy all containers, and remove their secrets.
+        """Destroy all containers, and delete all secret files.
 
-        Their processes are also killed directly, because the agent may exit before the usual clean-up has run.
+        The containers' processes are also killed directly, because the agent may exit before the usual clean-up has
+        run.
         """
         pids = [executor.pid for executor in list_running_executors(self.agent) if executor.pid is not None]
         pids += [nested.pid for nested in self.nested.running()]
@@ -299,7 +303,9 @@ class Containers:
         return metrics
 
     def find_exceeded_limit(self, executor: ExecutorRecord) -> Ending | None:
-        """Return the reason to end a container if it has exceeded a resource limit, or else None."""
+        """If the executor's container has exceeded a resource limit, return the reason and message for its tasks'
+        status.
+        """
         containerizer = self._find_containerizer(executor)
         return containerizer.find_exceeded_limit(executor.container_id) if containerizer else None
 
@@ -359,13 +365,15 @@ class Containers:
 
         users = dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks())))  # a set that keeps its order
         if prefix := self._flags.group_users:
-            # Users whose names begin with this prefix belong to Marathon's groups, and are created on first use.
+            # Each Marathon group can have a Unix account of its own, whose name begins with this prefix. Such an
+            # account is created on first use.
             await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
 
         has_volumes = any(map(is_volume, executor.resources()))
         if has_volumes:
-            # Releases before 0.3 left some data of volumes in sandboxes. Copy any such data into the volumes.
+            # Before mesosctl 0.3, some data that belonged in volumes was left in sandboxes. Copy any such data into the
+            # volumes.
             await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
         if has_volumes and executor.user and not runs_in_docker(executor.info.container):
             # Make the volumes writable for the container's users.
@@ -404,7 +412,7 @@ class Containers:
     async def _fetch(self, uris: Sequence[CommandInfo.URI], to: Destination) -> None:
         """Download URIs into a sandbox. Each app may run only a limited number of downloads at a time."""
         if uris:
-            # The id of a nested container begins with that of its executor's container.
+            # The id of a nested container has the form `EXECUTOR_CONTAINER_ID.CHILD`.
             executor_container_id = to.container_id.partition(".")[0]
             _, executor = self.agent.registry.find_container(executor_container_id) or (None, None)
             async with self._fetch_slots.take_slot(owner_of(executor) if executor else ""):
@@ -413,8 +421,8 @@ class Containers:
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link an executor's persistent volumes into its sandbox.
 
-        With the flag `close_volumes`, first deny other users access to the volumes. A Docker container gets no links,
-        which would be broken inside it. It mounts the volumes instead.
+        With the flag `close_volumes`, first remove other users' permissions on the volumes. A Docker container mounts
+        its volumes and gets no links, because the links would be broken inside the container.
         """
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
@@ -432,7 +440,7 @@ class Containers:
         self.agent.container_launched(container_id, pid)
 
     def _on_limit_exceeded(self, container_id: str, ending: Ending) -> None:
-        """Destroy a container that has exceeded a resource limit, and remember the reason for its tasks' status."""
+        """Destroy a container that has exceeded a resource limit. `ending` is kept for the last status of its tasks."""
         if owners := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
             _, executor = owners
@@ -456,7 +464,9 @@ class Containers:
         self.agent.container_exited(container_id, status)
 
     async def _clean_up(self, executor: ExecutorRecord) -> None:
-        """Remove what is left of a container. A failure is only logged, because its exit must still be reported."""
+        """Remove what is left of a container. Errors are only logged, because the container's exit must still be
+        reported.
+        """
         if self.docker_sessions:
             self.docker_sessions.forget_within(executor.container_id)
         if containerizer := self._find_containerizer(executor):
