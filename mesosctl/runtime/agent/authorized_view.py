@@ -93,7 +93,7 @@ def check_container(
     caller: Principal | None,
     container_id: ContainerID,
     action: str,
-    standalone: str | None = None,
+    standalone_action: str | None = None,
 ) -> None:
     """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
 
@@ -109,8 +109,8 @@ def check_container(
             raise Refusal(403, "403 Forbidden.")
     elif owners := agent.registry.find_container(root.value):
         permit.require(action, [user_of(*owners)])
-    elif standalone and not container_id.parent:
-        permit.require(standalone)
+    elif standalone_action and not container_id.parent:
+        permit.require(standalone_action)
     else:
         permit.require(action)
 

@@ -84,14 +84,14 @@ class _Round:
     undecided: set[int] = field(default_factory=set)
     """The disks with an item that may or may not be garbage, because its owner is still waiting for an answer."""
 
-    def find_disks_under_pressure(self, places: Iterable[Path], least: Pressure) -> dict[int, DiskSpace]:
+    def find_disks_under_pressure(self, places: Iterable[Path], min_pressure: Pressure) -> dict[int, DiskSpace]:
         """Return, by device, the disks of these places that belong to this round and are under at least
         `min_pressure`.
         """
         return {
             device: space
             for device, space in _measure_file_systems(places).items()
-            if self.device in (None, device) and space.pressure(self.headroom) >= least
+            if self.device in (None, device) and space.pressure(self.headroom) >= min_pressure
         }
 
 
@@ -222,12 +222,12 @@ class Collector:
             await self._free_valuable(round)
         return round.removed > 0
 
-    async def _free(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> None:
+    async def _free(self, round: _Round, kinds: Iterable[Kind], min_pressure: Pressure) -> None:
         """Delete each item of these kinds if its disk is still under at least `min_pressure`."""
         # The kinds are listed one at a time, because deleting a container may leave its image unused.
         for kind in kinds:
-            for garbage in await self._list_garbage(round, (kind,), least):
-                if round.find_disks_under_pressure(garbage.places, least):
+            for garbage in await self._list_garbage(round, (kind,), min_pressure):
+                if round.find_disks_under_pressure(garbage.places, min_pressure):
                     await self._remove(round, garbage)
 
     async def _free_valuable(self, round: _Round) -> None:
@@ -262,8 +262,8 @@ class Collector:
             update_totals(garbage, sign=1)
 
         for garbage in candidates:
-            least = Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT
-            disks = round.find_disks_under_pressure(garbage.places, least)
+            min_pressure = Pressure.FULL if garbage.needs_full_disk else Pressure.SHORT
+            disks = round.find_disks_under_pressure(garbage.places, min_pressure)
             if any(is_worth_freeing(device, space) for device, space in disks.items()):
                 update_totals(garbage, sign=-1)
                 await self._remove(round, garbage)
@@ -304,7 +304,7 @@ class Collector:
         waited = self._monotonic() - self._undecided_since.setdefault(device, self._monotonic())
         return not space.is_full or waited < _ANSWER_TIMEOUT_SECONDS
 
-    async def _list_garbage(self, round: _Round, kinds: Iterable[Kind], least: Pressure) -> list[Garbage]:
+    async def _list_garbage(self, round: _Round, kinds: Iterable[Kind], min_pressure: Pressure) -> list[Garbage]:
         """Return the garbage of these kinds that can be deleted from disks under at least `min_pressure`.
 
         Owners that have no such disk are not asked. If an owner cannot say yet whether an item is needed, the item is
@@ -314,12 +314,12 @@ class Collector:
         for kind in kinds:
             for owner in self._owners:
                 with skip_on_failure(log, "look for garbage"):
-                    if round.find_disks_under_pressure(await owner.list_places(), least):
+                    if round.find_disks_under_pressure(await owner.list_places(), min_pressure):
                         listed += await owner.list_garbage(kind)
 
         # Many items have the same places. Measure each combination of places only once.
         distinct_places = {garbage.places for garbage in listed}
-        disks_by_places = {places: round.find_disks_under_pressure(places, least) for places in distinct_places}
+        disks_by_places = {places: round.find_disks_under_pressure(places, min_pressure) for places in distinct_places}
 
         deletable: list[Garbage] = []
         for garbage in listed:

@@ -409,14 +409,14 @@ class Containers:
             await self.withholding.require_free_ports(executor)
         await containerizer.launch(executor, environment)
 
-    async def _fetch(self, uris: Sequence[CommandInfo.URI], to: Destination) -> None:
+    async def _fetch(self, uris: Sequence[CommandInfo.URI], destination: Destination) -> None:
         """Download URIs into a sandbox. Each app may run only a limited number of downloads at a time."""
         if uris:
             # The id of a nested container has the form `EXECUTOR_CONTAINER_ID.CHILD`.
-            executor_container_id = to.container_id.partition(".")[0]
+            executor_container_id = destination.container_id.partition(".")[0]
             _, executor = self.agent.registry.find_container(executor_container_id) or (None, None)
             async with self._fetch_slots.take_slot(owner_of(executor) if executor else ""):
-                await self.fetcher.fetch(uris, to)
+                await self.fetcher.fetch(uris, destination)
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link an executor's persistent volumes into its sandbox.
