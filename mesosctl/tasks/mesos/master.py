@@ -1,9 +1,10 @@
-"""The Mesos masters as a component that mesosctl manages: their service, their status, and their removal.
+"""Describes the Mesos masters to the rest of mesosctl: their service, their status, and their removal.
 
-`COMPONENT`, at the end of the file, hands all this to the rest of mesosctl. Most of the module serves `mesosctl
-status`, in three steps. `build_status_script` returns the shell commands that query the master on one host.
-`parse_status` turns their output into a `MasterState`. `judge_masters` combines the states of all masters into a
-`MastersHealth`.
+`COMPONENT`, at the end of the file, is the description that mesosctl's commands read.
+
+Most of the module serves `mesosctl status`, in three steps. `build_status_script` returns the shell commands that query
+the master on one host. `parse_status` turns their output into a `MasterState`. `judge_masters` combines the states of
+all masters into a `MastersHealth`.
 """
 
 from __future__ import annotations
@@ -44,10 +45,10 @@ TITLE = "Masters"
 
 @frozen(kw_only=True)
 class MasterState:
-    """The state of a master, as it reports it."""
+    """What one master reports about itself and, if it leads, about the cluster."""
 
     standing: str
-    """`leader`, `follower`, or "" if it knows no leader."""
+    """The master's part in the election: `leader`, `follower`, or "" if it knows no leader."""
     agents: int = 0
     """The number of agents that are registered and connected.
 
@@ -59,18 +60,19 @@ class MasterState:
     drained: tuple[str, ...] = ()
     """Names of agents that have no tasks and get none, because `mesosctl drain` was used on them."""
     draining: tuple[str, ...] = ()
-    """Names of agents that get no new tasks, and may still have some."""
+    """Names of agents that are being drained: they get no new tasks, but may still be running old tasks."""
     cut_off: tuple[str, ...] = ()
-    """Names of agents that have tasks, and have lost their connection."""
+    """Names of agents that have tasks, and have lost their connection to the master."""
     disconnected: int = 0
     """The number of frameworks that are not connected, although their tasks may be running."""
     subscribed: tuple[str, ...] | None = None
     """Names of the frameworks that are subscribed; None if the master does not say (before Mesos 1.9)."""
     set_aside: tuple[Problem, ...] = ()
-    """A problem for each record in the registry that the master cannot read, and has therefore set aside."""
+    """A problem for each record in the registry that the master cannot read. It skips ("sets aside") such records."""
 
     @property
     def state(self) -> RoleState:
+        """`standing` as the enum that `status` uses for all roles."""
         return RoleState(self.standing)
 
 
@@ -86,13 +88,13 @@ class MastersHealth:
     address: str
     """The URL of the leading master's API and web UI, or "" if no master leads."""
     agents: int
-    """Agents that the leading master has registered and connected."""
+    """The number of agents that are registered with the leading master, and connected to it."""
     agents_declared: int
     """The number of agents in the inventory."""
     drained: tuple[str, ...]
     """Agents that have no tasks and get none."""
     draining: tuple[str, ...]
-    """Agents that get no new tasks, and may still have some."""
+    """Agents that get no new tasks, but may still be running old tasks."""
     frameworks: int
     tasks: int
 
@@ -128,9 +130,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's master and print its state for `parse_status`.
 
-    A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks. The
-    surrounding script defines two shell functions: `tell KEY VALUE` prints a value, and `metrics PATTERN` prints the
-    matching metrics. The first pattern below selects the counts of slaves, frameworks and tasks.
+    A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks.
+
+    The commands become part of a script that defines two shell functions: `tell KEY VALUE` prints a value, and `metrics
+    PATTERN` prints the matching metrics. In the first pattern below, `[sft]` selects the counts of slaves, frameworks
+    and tasks. `pack_output` compresses a command's output into one line.
     """
     set_aside_query = (
         pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
@@ -179,7 +183,7 @@ def parse_status(answer: PrintedValues) -> MasterState:
 
 
 def _is_connected(agent: Mapping[str, Any]) -> bool:
-    # The master also reports a drained (deactivated) agent as inactive, so `active` alone does not tell.
+    # The master reports a drained (deactivated) agent as not `active`, although that agent is connected.
     return bool(agent.get("active", True) or agent.get("deactivated", False))
 
 
@@ -217,7 +221,7 @@ def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealt
         return None
 
     election = classify_members(Role.MASTER, statuses)
-    # A host's `standings` are the states that its services have reported, by role.
+    # `standings` maps each of a host's roles to what the role's service has reported, here a `MasterState`.
     leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     leader = leader_report if isinstance(leader_report, MasterState) else MasterState(standing="")
 
@@ -238,7 +242,7 @@ def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealt
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the configuration files and links to remove when Mesos is removed from a host.
 
-    They include the agent's files, and cover every `mesos.prefix` that the host has ever had.
+    The list includes the agent's files, and covers every `mesos.prefix` that the host has ever had.
     """
     leftovers: list[Resource] = []
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
@@ -254,13 +258,14 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def _folders_in_use(facts: Facts) -> Folders:
+    """Return the work_dir in the master's current configuration, which may differ from the inventory's."""
     return Folders(data=service.work_dir(facts.mesos.master))
 
 
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
-    """Return what anyone can do at this master without credentials, or "" if it requires them.
+    """Return what anyone can do at this master without credentials, or "" if the master requires credentials.
 
-    Anyone who can register a framework can start tasks, and those can run as any user.
+    Anyone who can register a framework can start tasks, and tasks can run as any user.
     """
     flags = master_flags(cluster, host)
     requires_credentials = all(
@@ -284,6 +289,7 @@ COMPONENT = Component(
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     address=service.master_address,
     leftovers=_list_leftovers,
+    # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.
     after_reset=lambda: [releases.all_releases()],
     open_to_all=_describe_open_access,
     probe=Probe(
@@ -294,6 +300,7 @@ COMPONENT = Component(
         read=parse_status,
         judge=judge_masters,
         problems=lambda state: state.set_aside,
+        # Converts a `MasterState` for the JSON output of `status`.
         document=set_aside.make_document,
     ),
 )

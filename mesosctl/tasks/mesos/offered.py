@@ -1,8 +1,10 @@
 """Builds and parses a Mesos agent's flag `resources`, which says what the agent offers to frameworks.
 
-The flag usually has the form `name:value;name:value`. That form cannot express data disks, so an agent that has any
-gets JSON instead. Once the flag lists a disk, the agent no longer measures the space of its work_dir. So the work_dir
-is then listed too, with the size that the agent would have measured.
+The flag usually has the form `name:value;name:value`. That form cannot express data disks, so an agent with data disks
+gets JSON instead.
+
+An agent normally measures the disk space of its work_dir itself, but not if the flag lists any disk. So the JSON also
+lists the work_dir's space, with the size that the agent would have measured.
 """
 
 from __future__ import annotations
@@ -23,8 +25,8 @@ _DATA_DISK_NAME = re.compile(r"disk \((?:path|mount) (.+)\)")
 def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     """Return the value of an agent's flag `resources`.
 
-    `facts` is what the host has reported about itself. Without it, each disk size that the inventory does not give is
-    0.
+    `facts` is what the host has reported about itself, including the sizes of its file systems. If `facts` is None, a
+    disk has the size 0 unless the inventory gives a size.
     """
     if not agent.disks:
         return ";".join(f"{name}:{value}" for name, value in agent.resources.items())
@@ -38,7 +40,8 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     def keep_current_size(name: str, megabytes: int) -> int:
         """Return `megabytes`, or the size that the agent offers now if that is larger.
 
-        The size of a ZFS or Btrfs file system varies, and the agent should not be restarted when it shrinks.
+        The reported size of a ZFS or Btrfs file system varies over time. Following each decrease would change the flag,
+        and so restart the agent.
         """
         return max(megabytes, int(float(current_amounts.get(name, 0))))
 
@@ -70,12 +73,12 @@ def parse_amounts(text: str) -> dict[str, str]:
 
 
 def disk_paths(text: str) -> list[str]:
-    """Return the paths of the data disks in a value of the flag."""
+    """Return the paths of the data disks in a value of the flag `resources`."""
     return list(filter(None, map(disk_path, parse_amounts(text))))
 
 
 def disk_path(name: str) -> str:
-    """Return the path in a data disk's name from `parse_amounts`, or "" for any other resource."""
+    """Return `/mnt/db` for a data disk's name such as `disk (mount /mnt/db)`, or "" for any other resource name."""
     match = _DATA_DISK_NAME.fullmatch(name)
     return match[1] if match else ""
 

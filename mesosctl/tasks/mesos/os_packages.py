@@ -29,7 +29,8 @@ KEY_NAME = "signing key of Mesos' packages"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the repository and the packages that a host needs.
 
-    If the cluster does not install Mesos from packages, only remove a repository that an earlier run has added.
+    If the cluster does not install Mesos from packages, the result only removes a repository that mesosctl added
+    earlier.
     """
     if not facts.package_manager:
         return []
@@ -42,6 +43,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         names=source.packages,
         manager=facts.package_manager,
         proxy=list_package_manager_variables(cluster),
+        # These services are restarted if the packages change.
         notify=runtime_programs.services_of(host),
     )
 
@@ -62,14 +64,16 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
 
     key_path = ""
     if key_url:
-        # The file's name depends on the key's URL, so that a new URL fetches a new key.
+        # The file's name depends on the key's URL, so that a new URL fetches a new key. `renews` fetches the key again
+        # once it has expired.
         key_path = f"{APT_KEY_PREFIX}{hashlib.sha256(key_url.encode()).hexdigest()[:8]}.asc"
         revert = f"rm -f {APT_KEY_PREFIX}*.asc"
         desired.append(
             install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
         )
 
-    # The template is chosen by the file's path. Notifying `apt-lists` makes the next installation run `apt-get update`.
+    # `render` fills in the template that has the same path as the file. When the file changes, `notify` marks apt's
+    # package lists as outdated, so that the next installation runs `apt-get update` first.
     content = render(APT_SOURCE_FILE, address=url, gpg_key=key_path)
     return [*desired, File(path=APT_SOURCE_FILE, content=content, notify=("apt-lists",))]
 

@@ -1,13 +1,13 @@
-"""Installs the programs of Mesos on a host, and those of Marathon if the release includes them.
+"""Installs the Mesos programs on a host, and also Marathon if the release includes it.
 
-The inventory's `distribution` says where they come from: a tarball, OS packages, or the *bundled* runtime, which is
-mesosctl's own implementation of Mesos and Marathon. The functions here do not touch the host. They return resources,
-which describe its desired state.
+The inventory's `distribution` says where the programs come from: a tarball, OS packages, or the *bundled* runtime,
+which is mesosctl's own implementation of Mesos and Marathon. The functions here do not touch the host. They return
+resources, which describe the host's desired state.
 
-Releases are unpacked next to each other below /opt/mesos, and the symlink `current` points to the one in use. The
+Releases are unpacked next to each other below /opt/mesos, and the symlink `current` points to the release in use. The
 prefix (`mesos.prefix`) and Marathon's home, by default /usr/local and /usr/local/marathon, hold symlinks to the files
-in `current`. So one rename activates a new release, and running processes keep the files that they were started from.
-The previous release is kept, so that a rollback needs no upload.
+in `current`. So replacing one symlink activates a new release, and running processes keep the files that they were
+started from. The previous release is kept, so that a rollback needs no upload.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ LIBRARIES = {
     "dnf": ("cyrus-sasl-md5", "subversion-libs"),
     "yum": ("cyrus-sasl-md5", "subversion-libs"),
 }
-"""Packages with the libraries that every build of Apache Mesos loads and a bare system lacks."""
+"""For each package manager, the libraries that Apache Mesos always needs but a minimal system does not have."""
 
 
 class ReleasePart(NamedTuple):
@@ -124,8 +124,8 @@ def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packa
 def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that unpack a host's releases and point the symlinks to them.
 
-    With the bundled runtime there is one release. With another distribution, a host may get the bundled release in
-    addition, for Marathon and the ingress.
+    With the bundled runtime there is one release. With another distribution, a host may also get the bundled release,
+    which then runs only Marathon and the ingress (the reverse proxy for apps).
     """
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
@@ -147,7 +147,11 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
 
 
 def _install_os_packages(cluster: Cluster, facts: Facts, *names: str) -> Packages:
-    """Return the resource that installs packages from the repositories that the host already has."""
+    """Return the resource that installs packages from the repositories that the host already has.
+
+    These packages depend on no other resource. So `may_go_early` lets them join an earlier call of the package manager,
+    which saves time.
+    """
     return Packages(
         names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
     )
@@ -172,8 +176,8 @@ def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             *start_scripts.install_scripts(prefix),
         ]
     else:
-        # First remove the start scripts that mesosctl installs for Apache Mesos, which would be in the way of the
-        # links.
+        # The start scripts that mesosctl has installed for Apache Mesos must be removed first, because the bundled
+        # release links its own scripts to the same paths.
         desired = [*start_scripts.revert_scripts(prefix), programs]
 
     if not host.has(Role.MARATHON):
@@ -186,9 +190,9 @@ def link_programs(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _install_bundled_release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
-    """Return the resources for a release of the bundled runtime, which the host also compiles to bytecode.
+    """Return the resources that unpack a release of the bundled runtime, and compile its Python code to bytecode.
 
-    The host compiles it in the background, while mesosctl goes on with its next steps. Uploading bytecode instead would
+    The host compiles in the background, while mesosctl goes on with its next steps. Uploading bytecode instead would
     make the release depend on the Python of the machine that runs mesosctl.
     """
     precompile = f"lib/mesosctl/bin/python3 -I -m mesosctl.runtime.precompile {' '.join(services)}"
@@ -210,14 +214,16 @@ def _install_release(bundle: Bundle, link: str, services: tuple[str, ...], warm_
 def _link_release_part(
     part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False
 ) -> Command:
-    """Return the resource that keeps the links in `prefix` in step with the files of one part of a release.
+    """Return the resource that gives each file in one part of a release a link in `prefix`, and removes outdated links.
 
-    `is_unpacked` means that mesosctl has unpacked the release itself, so it also removes the links on revert. With
-    `must_exist`, the resource fails if the release has none of these files. `is_apache` means that the release is
-    Apache Mesos: its own start scripts are not linked, and links to its libraries are kept.
+    `is_unpacked` means that mesosctl has unpacked the release itself. Only then are the links removed when the resource
+    is reverted (undone). With `must_exist`, the resource fails if the release has none of these files.
+
+    `is_apache` means that the release is Apache Mesos. Apache's start scripts then get no links, and the links from
+    `_link_missing_libraries` are kept.
     """
-    # `link_scripts` holds shell fragments. WANTED defines the function `wanted`, which prints the files that should
-    # have a link, and PLACED defines `placed`, which prints the existing links. `others` adjusts the list of `wanted`.
+    # The fragments from `link_scripts` define two shell functions. `wanted` prints the files that should have a link,
+    # and `placed` prints the existing links. `others` is shell code that adjusts the output of `wanted`.
     others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
     values = {**part._asdict(), "prefix": sh(prefix), "others": others}
 
@@ -225,7 +231,7 @@ def _link_release_part(
     if must_exist:
         check += ' && [ -n "$(placed)" ]'
 
-    # To apply, remove all links and create them anew (PLACE). REFRESH runs ldconfig.
+    # If the two lists differ, all links are removed and created anew. `refresh` then runs ldconfig.
     remove = link_scripts.PLACED + link_scripts.REMOVE
     refresh = link_scripts.REFRESH if is_apache else ""
     return FileCommand(
@@ -239,8 +245,8 @@ def _link_release_part(
 def _link_missing_libraries(prefix: str) -> Command:
     """Return the resource that ensures that Apache Mesos finds its shared libraries, before any service is started.
 
-    It links the libraries that the release contains and the system lacks. If some are still missing, it fails and lists
-    them.
+    If the system lacks a library that the release contains, the resource links that library into the prefix. If
+    libraries are still missing afterwards, the resource fails and lists them.
     """
     # The shell function `lacking` prints the libraries that Mesos' programs cannot find.
     define_lacking = link_scripts.MISSING.format(prefix=sh(prefix))
@@ -255,7 +261,7 @@ def _link_missing_libraries(prefix: str) -> Command:
 
 
 def all_links(part: ReleasePart, folder: str) -> Command:
-    """Return a resource that stands for all links from `folder` into a release. It is only for removing them.
+    """Return a resource whose `revert` removes all links from `folder` into a release. Its `apply` never runs.
 
     `folder` is a `mesos.prefix` or a `marathon.home`.
     """

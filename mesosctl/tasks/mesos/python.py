@@ -1,8 +1,8 @@
-"""Decides which hosts run the bundled runtime, and which Python it uses there.
+"""Decides which hosts run the bundled runtime, and which Python interpreter runs it on each host.
 
-The bundled runtime is mesosctl's own implementation of Mesos and Marathon, written in Python. It uses an interpreter
-that the host already has, if one is new enough. Otherwise mesosctl installs the operating system's package. The
-decisions are made from `Facts`, which is what a host has reported about itself.
+The bundled runtime is mesosctl's own implementation of Mesos and Marathon, written in Python. If a host already has an
+interpreter that is new enough, the runtime uses that interpreter. Otherwise mesosctl installs the operating system's
+Python package. The decisions are made from `Facts`, which is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from mesosctl.tasks.mesos.tarball import BUNDLED, detect_runtime
 OLDEST_PYTHON = (3, 11)
 """The oldest Python version that the runtime supports."""
 RHEL_PACKAGES = ("python3.12", "python3.11")
-"""The Python packages that RHEL 8 and 9 offer. Red Hat retired python3.11 in May 2026."""
+"""The suitable Python packages of RHEL 8 and 9. Red Hat retired python3.11 in May 2026."""
 PYTHON_312_SINCE = {8: 10, 9: 4}
 """For each major release of RHEL, the first minor release that has python3.12: 8.10 and 9.4."""
 
@@ -28,7 +28,8 @@ PYTHON_312_SINCE = {8: 10, 9: 4}
 class Python(NamedTuple):
     """A Python interpreter on a host.
 
-    `path` is its real path. `package` is the OS package that contains it, or "" if mesosctl would install no package.
+    `path` is the interpreter's path, with symlinks resolved. `package` is the OS package that contains it, or "" if it
+    comes from no package that mesosctl knows.
     """
 
     path: str
@@ -37,15 +38,19 @@ class Python(NamedTuple):
 
 
 def runs_mesos(host: Host) -> bool:
-    """Return whether a host needs a release of Mesos. Even Apache's Marathon needs one, because it loads libmesos."""
+    """Return whether a host needs Mesos' programs or libraries.
+
+    A host that runs only Marathon needs them too, because even the original Marathon loads libmesos.
+    """
     return any(host.has(program.role) for program in runtime_programs.ALL)
 
 
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether mesosctl installs the bundled runtime on a host.
 
-    The bundled Marathon and ingress (a reverse proxy for apps) are also used with other distributions of Mesos, unless
-    the operator has supplied a Marathon. A tarball that itself contains the bundled runtime needs no second copy.
+    A cluster with another distribution of Mesos still uses the bundled Marathon and the bundled ingress (a reverse
+    proxy for apps). There are two exceptions: the operator has put another Marathon on the host, or the inventory's
+    tarball already contains the bundled runtime.
     """
     source = cluster.distribution
     if source == "bundled":
@@ -94,7 +99,11 @@ def find_python_warning(facts: Facts) -> tuple[str, str] | None:
 
 
 def platform_of(host: Host, facts: Facts) -> Platform | None:
-    """Return the platform for which a host's runtime is packed, or None if it needs no runtime or has no Python."""
+    """Return the platform (Python, CPU and libc) for which the bundled runtime must be packed for a host.
+
+    Return None if the host needs no runtime, or has no suitable Python. If the host's libc is unknown, an old glibc is
+    assumed.
+    """
     python = choose_python(facts)
     if not python or not runs_mesos(host):
         return None
@@ -125,12 +134,13 @@ def _find_packaged_python(facts: Facts) -> Python | None:
     if _is_rhel_8_or_9(facts):
         # An old minor release of RHEL may be pinned to its own repositories, which lack python3.12.
         is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
-        # `offered_python` is set in an offline installation. It is the package that the operator's offline bundle
-        # contains.
+        # In an installation without internet, the operator brings the OS packages along. `offered_python` is then the
+        # name of the Python package among them.
         package = facts.offered_python or ("python3.11" if is_old else "python3.12")
         return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)
 
-    # Each table maps a release of the operating system to the x of its Python 3.x. Release 2023 is Amazon Linux.
+    # Each table maps a release of the operating system to the minor version of its Python: Debian 12 has Python 3.11.
+    # Release 2023 is Amazon Linux.
     if facts.os_id == "debian":
         python_minor = {12: 11, 13: 13}.get(release)
         package = "python3"

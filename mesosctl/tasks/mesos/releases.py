@@ -1,10 +1,10 @@
-"""Removes old releases of Mesos from /opt/mesos on a host, after its services have restarted with the current one.
+"""Removes old releases of Mesos from /opt/mesos, after a host's services have restarted with the current release.
 
-Some releases are kept besides the current one: the previous release, so that going back to it needs no upload, and the
-release from before an upgrade that can still be rolled back. An older release also stays for as long as an executor
-runs from it.
+The previous release is kept, so that going back to it needs no upload. While an upgrade can still be rolled back, the
+release from before that upgrade is kept too. Any other release is kept for as long as an executor runs from it.
 
-The functions here return resources: shell commands that check a host's state and change it.
+The functions here return resources. A resource has a shell command that checks the host (`check`), a command that
+changes the host if the check fails (`apply`), and optionally a command that uninstalls (`revert`).
 """
 
 from __future__ import annotations
@@ -40,18 +40,18 @@ outdated() {{
 }}
 """
 _DELETE_RELEASE = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
-"""Deletes a release, and its line in the host's manifest of what mesosctl has created.
+"""Deletes a release, and its line in the host's manifest, which lists what mesosctl has created.
 
-`forget` deletes the line, and `ascend` deletes parent folders that have become empty. These shell functions are defined
-at the top of every script that mesosctl runs on a host.
+`remove_unpacked` deletes the release, `forget` deletes the line, and `ascend` deletes parent folders that have become
+empty. These shell functions are defined at the top of every script that mesosctl runs on a host.
 """
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resource that removes old releases, unless the host runs Marathon.
 
-    Marathon is the last service to restart. On its hosts, the old releases are therefore removed later, after that
-    restart.
+    Marathon is the last service to restart, and may need an old release until then. So on Marathon's hosts,
+    `tasks/marathon/service.py` removes the old releases, after that restart.
     """
     if host.has(Role.MARATHON) or not runs_mesos(host):
         return []
@@ -68,9 +68,9 @@ def remove_outdated_releases() -> Command:
 
 
 def all_releases() -> Command:
-    """Return a resource whose revert deletes all releases. It is never applied.
+    """Return a resource whose `revert` deletes all releases. Its `apply` never runs.
 
-    Revert it only after the symlinks into the releases have been removed.
+    The caller must first remove the symlinks that point into the releases.
     """
     delete_release = _DELETE_RELEASE.format(release="${mark%/*}")
     delete_links = "; ".join(_DELETE_RELEASE.format(release=link) for link in (CURRENT, MARATHON_RELEASE))

@@ -21,7 +21,10 @@ _IS_OUR_LINK = '[ -L "$path" ] && recorded "linked $path"'
 
 
 def link_programs(prefix: str) -> Command:
-    """Return the resource that creates a link in `sbin` for each program that is only in `bin`."""
+    """Return the command that creates a link in `sbin` for each program that is only in `bin`.
+
+    Its `apply` runs on the host only if its `check` fails.
+    """
     link = 'parents "$path" && record "linked $path" && ln -sfn "../bin/$name" "$path" || exit 1'
     return Command(
         name=_format_resource_name(prefix),
@@ -31,7 +34,10 @@ def link_programs(prefix: str) -> Command:
 
 
 def all_links(prefix: str) -> Command:
-    """Return a resource whose revert deletes the links that `link_programs` has created. It is never applied."""
+    """Return a command whose `revert` deletes the links that `link_programs` has created.
+
+    mesosctl runs `revert` when it uninstalls Mesos. The command exists only for that, so its `apply` never runs.
+    """
     remove = 'rm "$path" && forget - "linked $path" && ascend - "$path" || exit 1'
     return Command(
         name=_format_resource_name(prefix),

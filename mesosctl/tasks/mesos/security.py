@@ -1,17 +1,15 @@
 """Builds the files and flags for authentication, authorization and TLS of Mesos masters and agents.
 
-Credentials are JSON files with mode 0600, as "Authentication" and "SSL" in Apache Mesos' documentation describe. A
-master gets all credentials of the inventory. An agent gets its own credential and, unless it has a login file, those of
-the operators. The key with which an agent signs its executors' tokens is created on its host and never leaves it.
+Credentials are JSON files with mode 0600, in the format that "Authentication" in Apache Mesos' documentation describes.
+A master gets all credentials of the inventory. An agent gets the credential with which it registers, and the
+credentials that its API accepts. The key with which an agent signs its executors' tokens is created on the agent's
+host, and never leaves that host.
 
-Words used here:
+In a cluster with `secure: true`, mesosctl generates the secrets and keeps them in `cluster.vault`. One complete set of
+secrets is a *generation*. During a rotation the vault has two generations, and the first is in use.
 
-- A *login file* lists accounts with hashes of their passwords, and is reread without a restart. Only mesosctl's own
-  implementation of Mesos supports it. `logins.are_used` tells whether a cluster has such files.
-- `cluster.vault` holds the secrets that mesosctl generates for a cluster with `secure: true`.
-- A *generation* is one set of those secrets. During a rotation the vault has two, and the first is the one in use.
-- `cluster.moving` is true while a cluster that had no security is being secured.
-- `cluster.can(...)` tells whether the cluster's implementation of Mesos supports a feature.
+Such a cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.are_used`). A login
+file lists accounts with hashes of their passwords, and is reread without a restart.
 """
 
 from __future__ import annotations
@@ -41,11 +39,14 @@ READ_BY = {
 }
 """For each file in the configuration directory, the services that read it when they start."""
 SEEDS = "seeds.json"
-"""A file on masters from which `mesosctl recover secrets` derives the agents' passwords again. No service reads it."""
+"""The file on masters with the secrets from which the agents' passwords are derived.
+
+No service reads it. `mesosctl recover secrets` uses it to restore a lost vault.
+"""
 REVOKED = "revoked-certificates"
 """The file with the fingerprints of removed hosts' certificates.
 
-mesosctl's own implementation of Mesos reads it at every connection.
+mesosctl's own implementation of Mesos checks this file at every connection.
 """
 SECRET_FILES = frozenset({"credentials", "credential", "http_credentials", "key.pem", SEEDS})
 """The files that hold keys or passwords."""
@@ -59,7 +60,10 @@ CIPHERS = ":".join(
     for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "AES128-SHA")
     for key in ("ECDSA", "RSA")
 )
-"""The TLS ciphers for Apache Mesos. Its default list has none for elliptic-curve keys, and none that Python accepts."""
+"""The TLS ciphers for Apache Mesos.
+
+Its default ciphers do not work with elliptic-curve keys, and Python accepts none of them.
+"""
 
 
 def files(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -91,8 +95,8 @@ def _build_master_files(cluster: Cluster, authentication: Authentication) -> dic
     credentials = {**_select_operator_credentials(authentication), **authentication.credentials}  # operators come first
     vault = cluster.vault
     if logins.agents_have_own_credentials(cluster):
-        # The credential that all agents used to share goes into the login file instead, from which it can be removed
-        # without a restart.
+        # `AGENT` is the credential that all agents shared before each got its own. It is kept in the login file
+        # instead, from which it can be removed without a restart.
         del credentials[AGENT]
     contents = {"credentials": _format_credentials_file(cluster, credentials)}
 
@@ -108,10 +112,11 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
     """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
     principal = agent_principal(host.name)
     contents: dict[str, str] = {}
-    # The host's own password in each generation. There is none unless the cluster uses login files.
+    # The password that is derived for this host, one for each generation. Only clusters with login files have them.
     passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
-    # `shared_login.agents` are the hosts that still have to use the credential that all agents once shared.
+    # Agents can be switched from one shared credential to their own credentials. `shared_login.agents` lists the hosts
+    # that must still use the shared credential.
     if logins.agents_have_own_credentials(cluster) and host.name not in cluster.shared_login.agents:
         contents["credential"] = json.dumps({"principal": principal, "secret": passwords[0]})
     elif authentication.agents:
@@ -120,8 +125,9 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
         )
 
     if authentication.operators != "none":
-        # If login files are used, `http_credentials` only lets the host read its own agent's metrics, with a password
-        # that no other agent accepts. Otherwise it holds the credentials of the administrators.
+        # `operators` says which HTTP requests need a password. If the cluster has login files, the administrators are
+        # listed there. `http_credentials` then only lets the host read its own agent's metrics, with a password that no
+        # other agent accepts. Without login files, `http_credentials` holds the administrators' credentials.
         metrics_credentials = [{"principal": METRICS, "secret": password} for password in passwords]
         contents["http_credentials"] = (
             _dump_credentials(metrics_credentials)
@@ -132,7 +138,7 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
 
 
 def _select_operator_credentials(authentication: Authentication) -> Mapping[str, Secret]:
-    """Return the credentials of people and other frameworks: all except those of the agents and of Marathon."""
+    """Return the credentials of people and other frameworks, leaving out the agents' and Marathon's credentials."""
     program_principals = (authentication.agents, authentication.marathon)
     return {
         principal: secret
@@ -152,14 +158,15 @@ def find_operator_credential(cluster: Cluster) -> tuple[str, Secret] | None:
 def _format_credentials_file(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
     """Return the content of a file of credentials.
 
-    During a rotation, each generated principal is listed with both its old and its new password. Apache Mesos would
-    accept only the last entry of a principal, so it gets only the password in use.
+    During a rotation, each principal with a generated password is listed twice, with its old and its new password.
+    Apache Mesos would accept only the last of the two entries, so its file has only the password in use.
     """
     vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
     entries = [_make_credential_entry(*credential) for credential in credentials.items()]
     generations_not_in_use = vault.generations[1:] if vault else ()
     for generation in generations_not_in_use:
-        # The order is fixed, so that a vault that was recovered from the masters gives the same file.
+        # The order of the names is fixed. A vault that was recovered from the masters may store them in another order,
+        # and must still give the same file.
         passwords = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
         entries += [{"principal": name, "secret": password} for name, password in passwords if name in credentials]
     return _dump_credentials(entries)
@@ -210,8 +217,10 @@ def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
 def _adjust_to_security_phase(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     """Return `flags`, adjusted to how far the cluster has been secured.
 
-    While the cluster is being secured, the `authenticate_*` flags are dropped, so that credentials are accepted but not
-    required. Once it is secure, JSONP is turned off.
+    `cluster.moving` is true while an open cluster is being secured. The `authenticate_*` flags are then dropped, so
+    that credentials are accepted but not yet required.
+
+    Once the cluster is secure, JSONP is turned off, because it lets other web sites read the API's responses.
     """
     if not cluster.moving:
         return flags | ({"jsonp": "false"} if cluster.secure and cluster.can(Capability.BROWSER_PROTECTION) else {})
@@ -247,9 +256,9 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
         environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
-        # The certificate of a host that is configured by name contains no IP address. So IP addresses are verified only
-        # if all hosts are configured by address. It is enough to look at the masters, because agents are configured by
-        # name only if a master is.
+        # The certificate of a host whose address is a DNS name contains no IP address. So IP addresses can be verified
+        # only if every host's address is an IP address. It is enough to look at the masters, because mesosctl uses a
+        # DNS name for an agent only if it does so for a master too.
         masters = cluster.with_role(Role.MASTER)
         if masters and all(is_address(host.address) for host in masters):
             environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
@@ -257,10 +266,10 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
 
 
 def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:
-    """Return the resource that creates the key with which an agent signs its executors' tokens, if it is missing.
+    """Return the resource that creates an agent's key for signing executor tokens, unless the key exists.
 
-    If `mesos.prefix` has changed, the existing key is copied to the new place, because running executors hold tokens
-    that were signed with it. On a host that needs no key, the resource removes it.
+    A change of `mesos.prefix` changes the key's path. The existing key is then copied to the new path, because running
+    executors hold tokens that were signed with it. On a host that needs no key, the resource removes the key.
     """
     path = f"{directory}/{EXECUTOR_KEY}"
     authentication = cluster.mesos.authentication

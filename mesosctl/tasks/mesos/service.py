@@ -39,7 +39,7 @@ LAUNCHER = "/usr/local/sbin/mesos-service"
 TASKS_UNIT = "/etc/systemd/system/mesos-tasks.service"
 STOP_TASKS = "/usr/local/sbin/mesos-stop-tasks"
 STOP_TASKS_SECONDS = 360
-"""How long a shutdown of the host waits for the agent. The agent gives its tasks at most 300 seconds to stop."""
+"""How long a shutdown of the host waits for the agent to stop its tasks. The agent itself allows them 300 seconds."""
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
 RUN_COMMANDS = "run commands on the agents as root"
 """A phrase for security warnings. It says what anyone can do if a master, agent or Marathon requires no credentials."""
@@ -58,7 +58,7 @@ class MesosUnit(NamedTuple):
     mount_points: tuple[str, ...]
     """The mount points of data disks.
 
-    The service starts only if all are mounted. Otherwise a database would find its volume empty.
+    The service starts only if all are mounted. Otherwise a task such as a database would find its volume empty.
     """
     control_group: str
     """The cgroup that is created before each start of the agent, or "" for none."""
@@ -69,7 +69,10 @@ class MesosUnit(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the unit files or init scripts for a host's master and agent, and remove those of roles that it lacks."""
+    """Return the unit files or init scripts for a host's master and agent.
+
+    If the host is not a master, or not an agent, the result also removes that service.
+    """
     programs = list_mesos_programs(host)
 
     removals: list[Resource] = []
@@ -89,7 +92,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
-    """Return the launcher script, with which the units read the environment files and start a program."""
+    """Return the launcher script, which reads a program's environment file and starts the program. The units run it."""
     if not programs:
         return FileReverted(path=LAUNCHER)
 
@@ -168,14 +171,16 @@ def _unit_path(program: str, facts: Facts) -> str:
 
 
 def _remove_service(program: str, facts: Facts) -> list[Resource]:
-    """Return the resources that remove a program's service from a host without that role. Its data are kept."""
+    """Return the resources that remove a program's service from a host without that role. The program's data is
+    kept.
+    """
     removals: list[Resource] = [
         ServiceRemoved(name=program, manager=facts.init),
         FileReverted(path=_unit_path(program, facts)),
     ]
 
-    # Tasks outlive an agent that is merely stopped, so they have to be stopped first. `facts.enabled` lists the
-    # services that mesosctl has enabled on the host.
+    # Stopping the agent's service would leave its tasks running, so the tasks are stopped first. `facts.enabled` lists
+    # the services that mesosctl has enabled on the host.
     if program == AGENT and AGENT in facts.enabled:
         functions = task_functions(facts)
         name = f"tasks of {AGENT} have ended"
@@ -184,9 +189,9 @@ def _remove_service(program: str, facts: Facts) -> list[Resource]:
 
 
 def task_functions(facts: Facts) -> str:
-    """Return shell code that defines `agent_has_work` and `end_agent`, which kills the agent and its tasks.
+    """Return shell code that defines the functions `agent_has_work` and `end_agent`.
 
-    The functions are set up for the agent that is now configured on the host.
+    `end_agent` kills the agent and its tasks. Both functions act on the agent that is now configured on the host.
     """
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
     agent_work_dir = "".join(work_dir(facts.mesos.agent))  # "" if no agent is configured
@@ -194,9 +199,10 @@ def task_functions(facts: Facts) -> str:
 
 
 def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
-    """Return the resource for a master's service. It is ready as soon as the master knows which master leads.
+    """Return the resource for a master's service, which is ready as soon as the master knows which master leads.
 
-    The resource starts a stopped service only if it replaces a master that mesosctl did not start (a "stranger").
+    A stopped service normally stays stopped. The exception is a host on which a master that mesosctl did not start uses
+    the port (`facts.mesos.strangers`). The service replaces that master, and so must be started.
     """
     leadership_query = build_leadership_query(cluster, host)
     return Service(
@@ -206,13 +212,17 @@ def master_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
         ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.mesos.master.port,
+        # Tells leader from follower, so that the masters can be restarted one at a time, the leader last.
         member=leadership_query,
         log=log_file(cluster, MASTER),
     )
 
 
 def agent_service(cluster: Cluster, host: Host, facts: Facts) -> Service:
-    """Return the resource for an agent's service. It is ready when the agent has registered with the leading master."""
+    """Return the resource for an agent's service, which is ready when the agent has registered with the leading master.
+
+    As for masters, a stopped service is started only if it replaces an agent that mesosctl did not start.
+    """
     return Service(
         name=AGENT,
         manager=facts.init,
@@ -229,9 +239,10 @@ def build_registration_check(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the host's agent is registered with the leading master.
 
     An Apache Mesos agent reports that it is registered as soon as it has found a master, even if that master refuses
-    it. So the command also asks the masters. It does not ask them in a secured cluster of the bundled runtime
-    (`logins.are_used`). There the host has no credential for the masters' API, and the bundled agent's own report is
-    reliable.
+    the agent. So the command also asks the masters.
+
+    In a secured cluster of the bundled runtime (`logins.are_used`), the command asks only the agent. There the host has
+    no credential for the masters' API, and the agent's own report is reliable.
     """
     agent_check = f"""{build_agent_metrics_query(cluster, host)} | grep -q '"slave/registered":1'"""
     if logins.are_used(cluster):
@@ -243,13 +254,15 @@ def build_registration_check(cluster: Cluster, host: Host) -> str:
 def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
     """Return a shell command for an agent's host that succeeds if the leading master is connected to that agent.
 
-    The command reads the agent's id from `work_dir`, and asks each master about that agent only, because the list of
-    all agents is long. Masters that do not lead answer with a redirect. A drained agent is never `active`, so
-    `deactivated` also counts as connected. The command also succeeds on a response of 401 or 403: if the masters reject
-    the host's credential, only the agent's own report is left to go by.
+    The command reads the agent's id from `work_dir`. It asks each master about that id only, because the list of all
+    agents is long. Only the leader's answer can match, since the other masters answer with a redirect. A drained agent
+    is never `active`, so `deactivated` also counts as connected.
+
+    The command also succeeds on a response of 401 or 403. The masters have then rejected the host's credential, so the
+    agent's own report has to decide.
     """
-    # The queries run on the agent's host, so they use the agent's file of credentials. Its path is the same on all
-    # agents.
+    # The queries run on the agent's host, so they use the agent's file of credentials. That file has the same path on
+    # all agents, so the flags of any agent will do.
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
     agent_id = f'"$(basename "$(readlink {sh(work_dir)}/meta/slaves/latest)")"'
     agent_credentials = {"http_credentials": flags.get("http_credentials", "")}
@@ -266,11 +279,13 @@ def _build_masters_check(cluster: Cluster, work_dir: str) -> str:
 
 @once_per_cluster
 def _build_no_master_check(cluster: Cluster) -> str:
-    """Return the shell command for `Service.needs`, which explains why an agent cannot register.
+    """Return a shell command that explains why an agent cannot register. It runs while mesosctl waits for the agent.
 
-    It prints nothing if any master knows a leader. Otherwise it prints the reason, and exits with 75 ("keep waiting")
-    if any master is running. An overloaded master may not answer in time, so it counts as running if its port accepts a
-    connection.
+    If any master knows a leader, the command prints nothing. Otherwise it prints the failure's id `no-master` and a
+    message, and mesosctl stops waiting early.
+
+    But if any master is running, the command also exits with 75, which means "keep waiting". An overloaded master may
+    not answer in time, so a master counts as running if its port accepts a connection.
     """
     hosts = cluster.with_role(Role.MASTER)
     flags_of_masters = [master_flags(cluster, host) for host in hosts]
@@ -295,7 +310,9 @@ def log_file(cluster: Cluster, program: str) -> str:
 
 
 def work_dir(program: ServiceConfiguration | None) -> tuple[str, ...]:
-    """Return the work_dir of a program that is configured on a host, as a tuple with one path or none."""
+    """Return the work_dir in a program's current configuration, as a tuple that is empty if there is no such
+    setting.
+    """
     path = program.flags.get("work_dir", "") if program else ""
     return (path,) if path else ()
 
@@ -303,13 +320,13 @@ def work_dir(program: ServiceConfiguration | None) -> tuple[str, ...]:
 def build_leadership_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints `leader` or `follower` for the host's master.
 
-    The command looks at where `/redirect` points, which is always the leader. It prints nothing if the master knows no
-    leader.
+    `/redirect` always points to the leader, so the master leads if the redirect points to its own address. The command
+    prints nothing if the master knows no leader.
     """
     flags = master_flags(cluster, host)
     own_endpoint = re.escape(_advertised_endpoint(flags))
 
-    # The redirect includes the scheme if the leader's differs from this master's.
+    # The redirect starts with `http:` or `https:` only if the leader uses another scheme than this master.
     location = r"^[Ll]ocation: \(https*:\)*//"
     say_leader = rf"s|{location}{own_endpoint}\(/.*\)*$|leader|p;t"
     say_follower = f"s|{location}.*|follower|p"
@@ -317,7 +334,7 @@ def build_leadership_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_leader_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints HOST:PORT of the master that the host's master regards as the leader."""
+    """Return a shell command that asks the host's master who leads, and prints the leader's HOST:PORT."""
     location = sh(r"s|^[Ll]ocation: [a-z:]*//||p")
     return f"{_build_get_command(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
 
@@ -355,7 +372,7 @@ def build_agents_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_master_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the registry records that the host's master has set aside as unreadable."""
+    """Return a shell command that lists the registry records which the host's master cannot read, and so skips."""
     return _build_get_command(master_flags(cluster, host), "/set-aside", "credentials")
 
 
@@ -370,9 +387,7 @@ def build_agent_metrics_query(cluster: Cluster, host: Host) -> str:
 
 
 def build_agent_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the volumes that the host's bundled agent cannot use, and the resources it
-    lacks.
-    """
+    """Return a shell command that lists the unusable volumes and the missing resources of the host's bundled agent."""
     return _build_get_command(agent_flags(cluster, host), "/set-aside", "http_credentials")
 
 

@@ -24,15 +24,19 @@ SCRIPTS = {
         }.items()
     },
 }
-"""Maps each script's path below `mesos.prefix` to the name of the bundled script that is installed there."""
+"""Maps each script's path below `mesos.prefix` to the name of the bundled script that is installed there.
+
+The names are the same, except that the scripts for "slaves", the old word for agents, are copies of the scripts for
+agents.
+"""
 LIBRARY = "lib/mesosctl/deploy.sh"
 """The shell code that the scripts share. They look for it relative to their own folder."""
 
 
 def install_scripts(prefix: str) -> list[File]:
-    """Return the resources that write the scripts.
+    """Return the files to write on a host: the scripts and their library.
 
-    If they overwrite scripts of Apache Mesos, `revert_scripts` restores those.
+    A script of Apache Mesos that is overwritten can be restored with `revert_scripts`.
     """
     return [
         File(path=f"{prefix}/{LIBRARY}", content=_read_bundled_file(LIBRARY)),
@@ -44,7 +48,9 @@ def install_scripts(prefix: str) -> list[File]:
 
 
 def revert_scripts(prefix: str) -> list[FileReverted]:
-    """Return the resources that remove the scripts, and restore Apache's where there were any."""
+    """Return the resources that remove mesosctl's scripts, and restore the scripts of Apache Mesos that they
+    replaced.
+    """
     return [FileReverted(path=f"{prefix}/{path}") for path in (*SCRIPTS, LIBRARY)]
 
 

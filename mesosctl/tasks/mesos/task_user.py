@@ -1,8 +1,10 @@
-"""Sets up the Unix account under which Marathon's commands and pods run by default (`hardening.task_user`).
+"""Sets up the Unix accounts under which Marathon's commands and pods run.
 
-With `hardening.group_users`, each top-level group of apps gets an account of its own, which the agents create. This
-module returns the flags for both features, and the resources (desired states of a host) that create the default account
-and remove all of them. "Bundled" refers to mesosctl's own implementation of Mesos and Marathon.
+`hardening.task_user` is the default account, and mesosctl creates it. With `hardening.group_users`, each top-level
+group of apps gets its own account, and the agents create those accounts when they need them.
+
+This module returns the flags for both features. It also returns the resources (desired states of a host) that create
+the default account, and that delete both kinds of account when mesosctl is uninstalled.
 """
 
 from __future__ import annotations
@@ -17,10 +19,10 @@ GROUP_ACCOUNT = "mesosctl group account"
 
 
 def resources(cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the resources that create the task account on an agent's host.
+    """Return the resources that create the default account on an agent's host, and that later delete the accounts.
 
-    The two `Command` resources in the list do nothing when they are applied. They delete the accounts when mesosctl
-    undoes its changes to the host (a revert).
+    The two `Command` resources in the list do nothing when they are applied. Only their `revert` matters, which runs
+    when mesosctl undoes its changes to the host, provided that `revert_if` succeeds.
     """
     name = cluster.hardening.task_user
     if not (name and host.has(Role.AGENT)):
@@ -77,7 +79,9 @@ def agent_flags(cluster: Cluster) -> dict[str, str]:
 def marathon_flags(cluster: Cluster, *, bundled: bool) -> dict[str, str]:
     """Return the flags that set the default user of Marathon's tasks.
 
-    Apache's Marathon has only `mesos_user`, the user of its framework, which stays as it was at the first registration.
+    `bundled` is true for mesosctl's own implementation of Marathon. The original Marathon has no flag `task_user`, so
+    it gets `mesos_user`, the user of its framework. Mesos keeps that user as it was when the framework first
+    registered, so a later change has no effect.
     """
     name = cluster.hardening.task_user
     if not name:
