@@ -279,11 +279,11 @@ COMPONENT = Component(
     service=service.MASTER,
     program=runtime_programs.MASTER,
     title="Masters",
-    stage="masters",
-    group="mesos_master",
-    removed_by=("mesos", "mesos_service"),
+    stage="masters",  # the stage of `bootstrap` that starts the service
+    group="mesos_master",  # the name of the group and of the role in Ansible
+    removed_by=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer a master
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
-    entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),
+    entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),

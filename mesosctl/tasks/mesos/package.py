@@ -136,14 +136,14 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
 
     programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
     bundled_services = tuple(program.service for program in programs if host.has(program.role))
-    for_marathon = (
+    marathon_release = (
         _install_bundled_release(bundled_archive, MARATHON_RELEASE, bundled_services) if bundled_archive else []
     )
     if isinstance(source, MesosTarball):
         tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
-        return [*_install_release(tarball, CURRENT, services), *for_marathon]
+        return [*_install_release(tarball, CURRENT, services), *marathon_release]
     # Mesos comes from OS packages or is preinstalled, so an earlier `current` link is removed.
-    return [FileReverted(path=CURRENT, notify=services), *for_marathon]
+    return [FileReverted(path=CURRENT, notify=services), *marathon_release]
 
 
 def _install_os_packages(cluster: Cluster, facts: Facts, *names: str) -> Packages:

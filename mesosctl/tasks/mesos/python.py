@@ -63,8 +63,8 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Whether a host runs a Marathon that the operator has put into `marathon.home`."""
-    may_have_one = cluster.mesos_kind is not MesosKind.BUNDLED and host.has(Role.MARATHON)
-    return may_have_one and bool(facts.mesos.present.get("marathon"))
+    may_have_own_marathon = cluster.mesos_kind is not MesosKind.BUNDLED and host.has(Role.MARATHON)
+    return may_have_own_marathon and bool(facts.mesos.present.get("marathon"))
 
 
 def choose_python(facts: Facts) -> Python | None:

@@ -21,10 +21,15 @@ TITLE = "Releases of Mesos"
 FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
 """Symlinks to the releases from before an upgrade. They exist until the operator finalizes the upgrade."""
 
-# Defines the shell function `outdated`, which prints the releases that can be removed. Every unpacked release contains
-# the marker file .mesosctl-archive. The first loop is a shortcut for most hosts: nothing can be outdated unless there
-# are at least two releases besides the current one. The pipeline lists the releases, newest first, and drops those to
-# keep: the ones in use, the previous one (`sed 1d`), those from before an upgrade, and any that a process runs from.
+# Defines the shell function `outdated`, which prints the releases that can be removed. It recognizes an unpacked
+# release by the marker file .mesosctl-archive.
+#
+# The first loop is a shortcut for most hosts: nothing can be outdated unless there are at least two releases besides
+# the current release. The pipeline then lists all releases, newest first, and filters out what must be kept:
+#   1. the current releases of Mesos and of Marathon,
+#   2. the previous release (`sed 1d`),
+#   3. the releases from before an upgrade,
+#   4. every release whose path appears in the command line of a process.
 _DEFINE_OUTDATED = f"""\
 outdated() {{
 	others=0
