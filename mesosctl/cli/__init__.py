@@ -1,9 +1,10 @@
 """The entry point of the `mesosctl` program: the table of its commands, `--help`, and the handling of errors.
 
 The `cli` package only parses arguments and prints results; the logic is elsewhere. Its subpackages contain the
-commands, grouped by subject, and `output` formats their results. No command imports another. The modules beside this
-one are shared by all commands: `common` has options, `questions` asks the user, `session` gives access to the hosts,
-and `connection` to Marathon.
+commands, grouped by subject, and `output` formats their results. No command imports another.
+
+The modules directly in `cli` are shared by all commands. `common` has options, `questions` asks the user, `session`
+gives access to the hosts, and `connection` gives access to Marathon.
 
 A command's module is imported only when that command is run, so `mesosctl --help` costs little more than importing
 click.
@@ -27,8 +28,8 @@ from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 GC_THRESHOLD = 50_000
 """How many new objects trigger Python's garbage collector.
 
-Commands are short and leave little garbage. With Python's default, a run over many hosts spends a tenth of its CPU time
-on collecting.
+Commands are short and leave little garbage, so collections can be rare. With Python's default threshold, a run over
+many hosts spends a tenth of its CPU time on collecting.
 """
 
 GROUPS: dict[str, dict[str, tuple[str, str]]] = {
@@ -109,8 +110,8 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
 }
 """All commands, under the headings of `--help-all`.
 
-Each name maps to its `module:attribute` below `mesosctl.cli`, and to one line of help. That line is repeated here so
-that the module need not be imported for it. A test compares it with the command's own help.
+Each command has its location, as `module:attribute` below `mesosctl.cli`, and one line of help. The line is a copy of
+the command's own help, so that `--help` need not import the module. A test checks that the two agree.
 """
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
@@ -120,7 +121,7 @@ EVERYDAY = {
     "Look after it": ("status", "doctor", "plan", "verify"),
     "Get started": ("init", "dev"),
 }
-"""The commands that `--help` lists, under their headings. `--help-all` lists those in `GROUPS`."""
+"""The commands that `--help` lists, under their headings. `--help-all` lists all commands, from `GROUPS`."""
 HELP_ALL_KEY = "mesosctl.lists_all"
 """The key in click's `meta` that is set when `--help-all` was given."""
 
@@ -130,7 +131,7 @@ HINTS = {
     "up": "bootstrap installs and configures the hosts, start-cluster starts the services, dev runs a cluster here",
     "destroy": "reset undoes everything on the hosts, app destroy removes an app, lab down removes local hosts",
 }
-"""Words that could mean several commands. If a user types one as a command, its explanation is printed."""
+"""Words that are not commands, but could mean several. A user who types such a word is shown the explanation."""
 
 DESTRUCTIVE = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
@@ -154,7 +155,9 @@ class LazyGroup(click.Group):
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the command that `args` begins with. Fail with a hint if it is unknown, or cannot run on this OS."""
+        """Find the command that `args` begins with. Fail with a hint if the command is unknown, or cannot run on this
+        OS.
+        """
         if args and args[0] in HINTS:
             ctx.fail(f"there is no command {args[0]}: {HINTS[args[0]]}")
         if args and args[0] not in {*COMMANDS, *SYNONYMS} and not args[0].startswith("-"):
@@ -166,7 +169,7 @@ class LazyGroup(click.Group):
             hint = f"; did you mean {close_matches[0]}?" if has_safe_match else ""
             ctx.fail(f"there is no command {args[0]}{hint}")
 
-        # Check this before the command is imported, because most of them import fcntl, which Windows lacks.
+        # Check the OS before the command is imported, because most commands import fcntl, which Windows lacks.
         if sys.platform == "win32":
             raise RefusedError("native Windows is not supported; run mesosctl in WSL 2")
         if args and args[0] in ("dev", "lab") and sys.platform != "linux":
@@ -176,8 +179,8 @@ class LazyGroup(click.Group):
     def invoke(self, ctx: click.Context) -> object:
         """Run the command.
 
-        If the user has requested JSON or YAML and the command fails before printing any, print the error in that
-        format.
+        If the user has requested JSON or YAML output, and the command fails before it has printed that output, print
+        the error as JSON or YAML.
         """
         try:
             return super().invoke(ctx)
@@ -233,11 +236,11 @@ def root() -> None:
     from mesosctl.transport import certificate_ends
     from mesosctl.transport.prompts import share_prompts
 
-    # Every other command ends with a warning if a certificate that it has seen expires soon. `certificate_ends`
-    # collects the expiry dates, starting afresh.
+    # All other commands end with a warning if a certificate expires soon. `certificate_ends` collects the expiry dates
+    # of the certificates that the command sees, so clear it first.
     certificate_ends.forget()
     context.call_on_close(lambda: warn_of_expiry(context.invoked_subcommand))
-    # SSH passwords are asked for only if somebody is at the terminal, and the answers serve all connections.
+    # Prompt for SSH passwords only if somebody is at the terminal. All connections share the typed passwords.
     context.with_resource(share_prompts(keyboard.read_secret if keyboard.is_attended() else None))
 
 
@@ -285,7 +288,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
         click.echo("mesosctl: interrupted", err=True)
         sys.exit(ExitCode.INTERRUPTED)
     except BrokenPipeError:
-        # The reader of the output has exited. Send the rest to /dev/null, or flushing it at exit would fail.
+        # The program that reads our output (`head`, for example) has exited. Send the remaining output to /dev/null,
+        # because flushing it at exit would fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(ExitCode.OK)
     except Exception as error:
@@ -315,7 +319,7 @@ def _suggest_nothing_destructive(error: click.UsageError) -> None:
 
 
 def _save_traceback(error: Exception) -> str:
-    """Write the traceback of an internal error to a temporary file, and return a line that asks to report it."""
+    """Write the traceback of an internal error to a temporary file, and return a line that asks for a bug report."""
     import tempfile
     import traceback
 

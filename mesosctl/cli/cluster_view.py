@@ -1,8 +1,8 @@
 """Base classes for the views of operations on hosts, such as `bootstrap`.
 
-An operation computes a plan and then applies it, which gives an outcome. The type variables `P` and `R` stand for the
-two. The operation's "view" prints both, and decides the exit code. With `--output json` or `yaml`, a "document" in that
-format is printed for programs, instead of the text. `view.py` describes all kinds of views.
+An operation first computes a plan (type `P`). Applying the plan gives an outcome (type `R`). The operation's *view*
+prints the plan and the outcome, and decides the exit code. With `--output json` or `yaml`, the view provides a
+*document* in that format, which is printed instead of the text. `view.py` describes all kinds of views.
 """
 
 from __future__ import annotations
@@ -25,9 +25,10 @@ if TYPE_CHECKING:
 
 @dataclass
 class ClusterView(View[P, R]):
-    """The view of an operation on the cluster of a `Session`, which gives a command its access to the hosts.
+    """The view of an operation on a cluster's hosts. `session` is the command's access to that cluster.
 
-    The session adds two fields to the view's document: `cluster`, the name, and `runs`, the reports from the hosts.
+    The session adds two fields to the view's document. `cluster` is the cluster's name, and `runs` has the reports of
+    what happened on the hosts.
     """
 
     session: Session
@@ -38,8 +39,9 @@ class ClusterView(View[P, R]):
         return self.session.cluster
 
     def show_changes(self, plan: Plan, *, diffs: bool) -> None:
-        """Print the changes that the dry run of a plan has found, if one was made."""
-        # Formatting the changes of many hosts takes time, so it is skipped if a document hides the text.
+        """Print the changes that the plan's dry run has found. Print nothing if there was no dry run."""
+        # `screen.hidden_by` is set if JSON or YAML is printed instead of the text. Skip the formatting then, because it
+        # is slow for many hosts.
         if not plan.report or screen.hidden_by:
             return
 
@@ -55,7 +57,8 @@ class ClusterView(View[P, R]):
 class ReportView(ClusterView[P, R]):
     """The view of an operation whose result is one `Report`: what has changed or failed on each host.
 
-    The summary, the document and the exit code all follow from that report. A subclass usually adds only its advice.
+    The summary, the document and the exit code all follow from that report. A subclass usually overrides only
+    `show_advice`.
     """
 
     needs_operator = True
@@ -84,5 +87,5 @@ class ReportView(ClusterView[P, R]):
 
 
 def get_final_report(plan: Plan, outcome: Outcome | None) -> Report | None:
-    """Return the report that stands for an operation: that of the real run, or else that of the dry run."""
+    """Return the report of the real run, or the dry run's report if the plan was not applied."""
     return outcome.report if outcome else plan.report

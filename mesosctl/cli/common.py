@@ -27,7 +27,10 @@ _INVENTORY_KEY = "mesosctl.inventory"
 
 
 def inventory_option(function: Function) -> Function:
-    """Add the argument [INVENTORY] and the option -i/--inventory. The command gets either as `inventory: Path`."""
+    """Add the argument [INVENTORY] and the option -i/--inventory.
+
+    The user may give the path in either way. The command gets it as `inventory: Path`.
+    """
     argument = click.argument(
         "inventory_argument",
         metavar="[INVENTORY]",
@@ -61,7 +64,10 @@ def inventory_only_option(function: Function) -> Function:
 
 
 def _find_inventory_or_hint(given_path: str | None) -> Path:
-    """Return the inventory's path. If there is none but `mesosctl dev` is running, add a hint to the UsageError."""
+    """Return the inventory's path. Raises UsageError if there is no inventory.
+
+    If `mesosctl dev` is running a local cluster, the error also explains that this cluster needs no inventory.
+    """
     try:
         return find_inventory(given_path)
     except UsageError as error:
@@ -74,7 +80,10 @@ def _find_inventory_or_hint(given_path: str | None) -> Path:
 
 
 def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
-    """Store the inventory's path, as click's callback for both [INVENTORY] and --inventory. Fails if the two differ."""
+    """Store the inventory's path. This is click's callback for both [INVENTORY] and --inventory.
+
+    Raises click.UsageError if the two give different paths.
+    """
     if value is None:
         return
     if ctx.meta.get(_INVENTORY_KEY, value) != value:
@@ -83,8 +92,9 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
 
 
 def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
-    """Record that the command must print a JSON or YAML document, so that even an early error is printed in that
-    format.
+    """Note that the user has asked for JSON or YAML, so that even an early error is printed in that format.
+
+    This is click's callback for --output.
     """
     if output != "text":
         ctx.meta[OWES_DOCUMENT] = ctx
@@ -123,7 +133,7 @@ yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for conf
 needless_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
 """A hidden --yes that has no effect, for commands that change a cluster without asking.
 
-With it, a script can pass --yes without knowing which commands ask.
+It lets a script pass --yes to every command, without knowing which commands ask.
 """
 no_stop_option = click.option(
     "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
@@ -168,9 +178,9 @@ def run_options_with_stages(function: Function) -> Function:
 
 
 def run_options_without(*names: str) -> Callable[[Function], Function]:
-    """Like `run_options`, but without the options for the fields of `RunOptions` in `names`.
+    """Like `run_options`, but leave out some options. `names` are their field names in `RunOptions`.
 
-    This is for a command in which those options make no sense, or that defines them differently.
+    Use this if an option makes no sense for a command, or if the command defines that option differently.
     """
     return _make_run_options_decorator({name: option for name, option in _RUN_OPTIONS.items() if name not in names})
 
@@ -178,7 +188,7 @@ def run_options_without(*names: str) -> Callable[[Function], Function]:
 def _make_run_options_decorator(options: dict[str, Callable[[Any], Any]]) -> Callable[[Function], Function]:
     """Return a decorator that adds these click options, and passes their values to the command as a `RunOptions`.
 
-    While the command runs, its text is hidden if --output asks for JSON or YAML.
+    If --output asks for JSON or YAML, the command's ordinary text output is suppressed.
     """
 
     def decorate(function: Function) -> Function:
@@ -207,7 +217,7 @@ def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool)
     from mesosctl.tasks import STAGES
 
     names = [*Role, *(stage.name for stage in STAGES if with_stages)]
-    # If the inventory cannot be read, complete the other names. The command itself will report the problem.
+    # If the inventory cannot be read, complete only roles and stages. The command itself will report the problem.
     with suppress(MesosctlError):
         names = [host.name for host in load_inventory(find_inventory(inventory), require_secrets=False).hosts] + names
     head, comma, last = incomplete.rpartition(",")
@@ -216,7 +226,8 @@ def complete_limit(inventory: str | None, incomplete: str, *, with_stages: bool)
 
 def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
     def complete(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-        # click stops parsing at an incomplete option. An [INVENTORY] argument after it is left in `args`.
+        # click stops parsing at the option that is being completed. If an [INVENTORY] argument follows that option, it
+        # is therefore still unparsed in `ctx.args`.
         first_unparsed = next(iter(ctx.args), None)
         inventory = ctx.meta.get(_INVENTORY_KEY) or first_unparsed
         return complete_limit(inventory, incomplete, with_stages=with_stages)
@@ -286,8 +297,8 @@ def treat_termination_as_interrupt() -> None:
 def print_table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
     """Print rows as aligned columns. The first row is the heading.
 
-    If the table is too wide, each row continues on a second line. That line begins at the column with the index `fold`,
-    or earlier if necessary.
+    If the table is too wide, each row continues on a second line. `fold` is the index of the column that should begin
+    that line. An earlier column begins the line if the first line would still be too wide.
     """
     from mesosctl.cli.layout import format_columns  # not every command prints a table
 

@@ -1,7 +1,7 @@
-"""The command-line options that select a Marathon and a user, and the connection that is built from them.
+"""The command-line options that say which Marathon to contact and as which user, and the resulting connection.
 
 Commands such as `app`, `job`, `secret`, `nodes`, `tasks` and `api` use the decorator `connection_options`, and receive
-a `ClusterConnection`. This module also completes the ids of apps in the shell.
+a `ClusterConnection`. This module also provides the shell completion of app ids.
 """
 
 from __future__ import annotations
@@ -36,9 +36,9 @@ def connect(
     ca_file: Path | None = None,
     via_ssh: bool = False,
 ) -> ClusterConnection:
-    """Return a connection to Marathon that prompts for a missing password.
+    """Return a connection to Marathon. If a password is needed and missing, the user will be prompted for it.
 
-    If neither a URL nor an inventory is found, it uses the local cluster that `mesosctl dev` runs.
+    If neither a URL nor an inventory is found, the connection goes to the local cluster that `mesosctl dev` runs.
     """
     selection = MarathonSelection(url=url, inventory=inventory, user=user, ca_file=ca_file, via_ssh=via_ssh)
     return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev_cluster)
@@ -54,8 +54,11 @@ def open_host_session(
 ) -> Session:
     """Return a `Session`, which gives an operation access to the hosts of the connection's cluster.
 
-    The session reaches the cluster's APIs in the same way as `connection`. With `needs_ssh`, the inventory is loaded
-    again, with the secrets that logging in requires. Without `uses_proxy`, the proxy's password may be missing.
+    The session reaches the cluster's APIs in the same way as `connection`.
+
+    `connection` has loaded the inventory without requiring its secrets. With `needs_ssh`, the inventory is loaded
+    again, and the secrets for logging in to the hosts must be available. If `uses_proxy` is False, the command does not
+    use the HTTP proxy, so the proxy's password need not be available.
 
     Raises UsageError if there is no inventory.
     """
@@ -138,7 +141,7 @@ _OPTIONS: tuple[Callable[[Any], Any], ...] = (
 
 
 def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    """Return the shell completions for the id of an app or a pod, or none if Marathon does not respond quickly."""
+    """Return the shell completions for the id of an app or a pod. The list is empty if Marathon is slow to respond."""
     import threading
 
     from click.shell_completion import CompletionItem

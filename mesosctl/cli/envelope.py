@@ -1,12 +1,14 @@
-"""Prints the JSON or YAML "document" of a command that changes something, however that command ends.
+"""Prints the JSON or YAML output of a command that changes something, whether the command succeeds or fails.
 
-A user requests the document with `--output`. This module supplies its envelope, the four fields that it always has:
-`action`, `dry_run`, `result` and `error`. A command decorated with `with_output_document` prints these together with
-its own fields, and its usual text goes to standard error. Other commands on hosts have a document of their own, and
-print the envelope only if they fail before that. docs/reference/commands.md lists all fields.
+A user requests this output, the *document*, with `--output`. This module supplies the *envelope*, the four fields that
+every such document has: `action`, `dry_run`, `result` and `error`. docs/reference/commands.md lists all fields.
 
-While a document is requested and not yet printed, click's `meta[OWES_DOCUMENT]` holds the command's click context.
-`render` removes the key when it prints the document.
+A command with the decorator `with_output_document` prints the envelope together with its own fields. Its usual text
+goes to standard error. Other commands that work on hosts print a document without an envelope. If such a command fails
+before it has printed its document, `print_error_document` prints the bare envelope instead.
+
+A document is printed only once. As long as it is still due, `meta[PENDING_DOCUMENT_KEY]` in click's context holds the
+command's context. `render` removes that key when it prints the document.
 """
 
 from __future__ import annotations
@@ -38,12 +40,11 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
 
     `action` is the value of the document's field `action`. Put the decorator right below `click.command`, so that it
     also sees the errors of the other decorators.
-
-    A command with the decorator `run_options` already has --output, and would hide its text for JSON or YAML. Such a
-    command is always given `output="text"`, so that its text is kept, and goes to standard error.
     """
 
     def decorate(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
+        # A command with the decorator `run_options` has --output already, and would suppress its text for JSON or YAML.
+        # Always pass `output="text"` to such a command, so that the text is still printed.
         has_option = any(param.name == "output" for param in getattr(function, "__click_params__", ()))
         as_text = functools.partial(function, output="text") if has_option else function
 
@@ -53,7 +54,8 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
                 return as_text(**arguments)
             context = click.get_current_context()
             context.meta.update({OWES_DOCUMENT: context, _ACTION_KEY: action})
-            # `text_aside` sends the text to standard error. `dict` serves as a function that returns no extra fields.
+            # `text_to_stderr` keeps standard output free for the document. `dict` is passed as a function that returns
+            # no extra fields.
             with text_aside(), reporting_errors(dict):
                 return conclude(as_text(**arguments), dict)
 
@@ -80,9 +82,10 @@ def conclude(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError 
 
 @contextmanager
 def reporting_errors(fields: Callable[[], Fields]) -> Iterator[None]:
-    """If the `with` block raises, print the document with the error and the result of `fields`, and raise again.
+    """If the `with` block raises, print the document with the error, and raise the exception again.
 
-    Where such blocks are nested, the innermost one prints the document, since it knows the most.
+    `fields` returns the command's own fields. If these blocks are nested, the innermost block prints the document,
+    because it has the most information.
     """
     try:
         yield
@@ -103,7 +106,7 @@ def print_error_document(error: MesosctlError) -> None:
 
 
 def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None) -> None:
-    """Print the envelope and the command's fields, unless no document is requested or one has already been printed."""
+    """Print the envelope and the command's fields, if a document was requested and has not been printed yet."""
     command_context = click.get_current_context().meta.get(OWES_DOCUMENT)
     if not command_context:
         return
@@ -115,12 +118,12 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
         "result": RESULTS.get(code, "failed"),
         "error": _make_error_fields(error) if error else None,
     }
-    # If the reader of the output has exited, the exit code still reports the result.
+    # The program that reads our output may have exited. Ignore that, so that the exit code still reports the result.
     with suppress(BrokenPipeError):
         render(fields(), command_context.params["output"], document=lambda own_fields: {**envelope, **own_fields})
 
 
 def _make_error_fields(error: MesosctlError) -> dict[str, str]:
-    # Use only the first line. Further lines quote definitions and files, which may contain secrets.
+    # Use only the first line. Further lines may quote app definitions and files, and those may contain secrets.
     message = error.what.partition("\n")[0].removesuffix(":")
     return {"message": message, "where": error.where or "", "fix": error.fix or ""}

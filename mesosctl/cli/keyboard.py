@@ -1,7 +1,8 @@
 """Reads a password from the terminal while a command is already working on hosts.
 
-This is needed when an SSH login or sudo asks for one. `getpass` is not suitable there, for two reasons. The question
-comes from the worker thread of a host, which Ctrl-C does not interrupt. And a live progress table may be on the screen.
+This is needed when an SSH login or sudo asks for a password. `getpass` is not suitable, for two reasons. First, the
+prompt comes from a host's worker thread, and Ctrl-C does not interrupt such a thread. Second, a live progress table may
+be on the screen.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ POLL_SECONDS = 0.1
 """How long `read_secret` waits for input before it checks again whether the command was interrupted."""
 
 Pause = Callable[[], AbstractContextManager[None]]
-"""Returns a context manager that takes a live display off the screen while a question is asked."""
+"""A function that returns a context manager. Inside that context, a live display is taken off the screen."""
 
 _prompt_lock = threading.Lock()
 """Held while a question is asked, so that the threads of several hosts ask one after the other."""
@@ -35,7 +36,10 @@ def is_attended() -> bool:
 
 @contextmanager
 def pausing(pause: Pause) -> Iterator[None]:
-    """Register a live display's `pause` for the `with` block, so that the display is hidden during every question."""
+    """Register a live display's `pause` function for the duration of the `with` block.
+
+    `read_secret` then hides the display whenever it prompts.
+    """
     _pauses.append(pause)
     try:
         yield
@@ -46,7 +50,8 @@ def pausing(pause: Pause) -> Iterator[None]:
 def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
     """Show the prompt, and return the line that the user types, without echoing it.
 
-    The result is empty after Ctrl-D, or as soon as `is_interrupted` returns True, as it does after Ctrl-C.
+    The result is empty if the user presses Ctrl-D. It is also empty if `is_interrupted` returns True, which happens
+    after Ctrl-C.
     """
     import select
 
@@ -70,9 +75,9 @@ def read_secret(prompt: str, is_interrupted: Callable[[], bool]) -> str:
 
 @contextmanager
 def _without_echo() -> Iterator[None]:
-    """Turn off the terminal's echo while the body runs.
+    """Turn off the terminal's echo while the `with` block runs.
 
-    Anything that was typed before is discarded, because it would otherwise be sent as the password.
+    Anything that was typed earlier is discarded, because it would otherwise be taken as the password.
     """
     import termios
 

@@ -1,7 +1,7 @@
 """Lays out the lists and tables that commands print.
 
-A table that is too wide for the terminal is folded. When the output goes to a pipe, `get_line_width` sets no limit, so
-that every row stays on one line for the scripts that read it.
+If a table is too wide for the terminal, each row is split over two lines. Output to a pipe has no width limit, so that
+every row stays on one line for the scripts that read it.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Runs the operations that need no SSH: those on Marathon, and those that only write files on this machine.
+"""Runs the operations that need no SSH, because they only call Marathon or write files on this machine.
 
-An operation is one command's change, split into making a plan and applying it. The functions here make the plan, show
-it, ask for confirmation, apply it, and show the result. A "view" (`view.py`) does the printing. `Session.perform` does
-the same for operations on hosts.
+An *operation* is the change that one command makes. It first makes a plan, and then applies the plan. The functions
+here drive these steps: make the plan, show it, ask for confirmation, apply it, and show the result. The operation's
+*view* (`view.py`) does the printing. For operations on hosts, `Session.perform` drives the same steps.
 
 The type variables `P`, `E` and `R` stand for an operation's plan, its progress events, and its result.
 """
@@ -35,8 +35,8 @@ def perform_on_marathon(
 ) -> ExitCode:
     """Perform an operation on apps, jobs or secrets, and return the exit code. Raises MesosctlError.
 
-    The command first prints which cluster it works on, unless it is `quiet`. Ctrl-C ends only the command: Marathon
-    carries on with a deployment that it has accepted.
+    The cluster's name is printed first, unless `quiet` is set. Ctrl-C ends only the command: Marathon carries on with a
+    deployment that it has accepted.
     """
     presenter = Presenter(view, dry_run=dry_run)
     with presenter.reporting_errors():
@@ -44,12 +44,14 @@ def perform_on_marathon(
             announce_cluster(connection)
 
         plan = operation.plan(connection)
-        # `refusal` is the error that forbids the operation, if there is one. The plan is shown before it is raised.
+        # `plan.refusal` is an error if the operation is not allowed, and otherwise None. Show the plan before raising
+        # that error.
         presenter.show_plan(plan, is_refused=plan.refusal is not None)
         if plan.refusal:
             raise plan.refusal
 
-        # A plan that changes nothing is applied too, because it may have to wait for an app to become healthy.
+        # Apply even a plan that changes nothing, because the operation may still have to wait for an app to become
+        # healthy.
         outcome = None
         if not dry_run:
             if plan.question and not yes:

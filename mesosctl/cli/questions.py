@@ -1,6 +1,6 @@
 """Asks the user at the terminal for a confirmation or a password, and fails clearly if nobody can answer.
 
-Passwords that a host asks for in the middle of an SSH login are read by `keyboard.py` instead.
+When a host asks for a password in the middle of an SSH login, `keyboard.py` prompts instead.
 """
 
 from __future__ import annotations
@@ -22,20 +22,22 @@ def require_operator(fix: str = "add --yes, or --dry-run") -> None:
     """Raise UsageError unless a person can read the plan and confirm it. `fix` is the advice in that error."""
     if not has_terminal():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix=fix)
-    # `hidden_by` is the format, such as `json`, that is printed instead of the usual text.
+    # `screen.hidden_by` is `json` or `yaml` if that format is printed instead of the usual text. The user would then
+    # not see the plan.
     if screen.hidden_by:
         raise UsageError(f"confirmation needed, but --output {screen.hidden_by} shows no plan", fix=fix)
 
 
 def confirm(question: str, answer: str = "", *, preface: str = "", declined: str = "nothing was changed") -> None:
-    """Ask a yes-or-no question, or require the user to type the word `answer` if that is given.
+    """Ask for confirmation, and raise RefusedError with the message `declined` if the user does not give it.
 
-    `preface` is printed first. If the user says no, or types another word, RefusedError is raised with the message
-    `declined`. Raises UsageError if nobody can answer.
+    Normally the user answers yes or no. If `answer` is given, the user must type that exact word instead. `preface` is
+    printed before the question. Raises UsageError if nobody can answer.
     """
     require_operator("add --yes")
     echo(preface)
-    # Redirect instead of passing `err=True`, with which some versions of click still write a space to standard output.
+    # The prompt may have to go to standard error. click's `err=True` is not enough for that, because some versions of
+    # click still write a space to standard output. So redirect standard output.
     with redirect_stdout(screen.stream):
         if not answer and not click.confirm(question):
             raise RefusedError(declined)
@@ -44,7 +46,7 @@ def confirm(question: str, answer: str = "", *, preface: str = "", declined: str
 
 
 def add_cluster_name(cluster: str, question: str) -> str:
-    """Return the question, prefixed with the cluster's name unless it already mentions it."""
+    """Return the question, prefixed with the cluster's name unless the question already contains that name."""
     words = (word.strip("?,.") for word in question.split())
     return question if cluster in words else f"Cluster {cluster}: {question}"
 
@@ -52,7 +54,8 @@ def add_cluster_name(cluster: str, question: str) -> str:
 def ask_secret(what: str, *, fix: str, detail: str = "", twice: bool = False) -> str:
     """Prompt for a secret without showing it. Raises UsageError, with the advice `fix`, if there is no terminal.
 
-    The prompt is `what` followed by `detail`, as in "Password of alice" and "at SERVER".
+    The prompt is `what` followed by `detail`. For example, "password of alice" and "at SERVER" give the prompt
+    "Password of alice at SERVER".
     """
     if not has_terminal():
         raise UsageError(f"cannot prompt for the {what}: standard input is not a terminal", fix=fix)

@@ -1,11 +1,11 @@
-"""Prints the output of commands: text for people, or a "document" in JSON or YAML for programs (`--output`).
+"""Prints the output of commands: text for people, or a *document* in JSON or YAML for programs (`--output`).
 
-`echo` is the one function that prints text. While standard output carries a document or a file, `echo` hides the text
-or sends it to standard error, so callers need not know which format was chosen. `render` prints a result in the
-requested format.
+All text is printed with `echo`. Standard output is sometimes reserved for a document or for the content of a file.
+`echo` then suppresses the text or sends it to standard error, so callers need not know which format was chosen.
 
-A command that only reads passes its result to `render` itself. A command that changes something prints through a view
-(`view.py`). The modules in `output/` format what several commands show.
+`render` prints a command's result in the requested format. A command that only reads calls `render` itself. A command
+that changes something prints through a view (`view.py`). The modules in `output/` have the formatting code that several
+commands share.
 """
 
 from __future__ import annotations
@@ -34,22 +34,22 @@ Its value is the command's click context.
 _UNBREAKABLE = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
 """Matches a piece of text that is never broken across lines.
 
-That is either a mesosctl command that follows a colon and ends the line, or a single word. Anything in backticks counts
-as part of the word, even spaces.
+There are two kinds. The first is a mesosctl command that follows a colon and ends the line, as in "try: mesosctl
+status". The second is a single word. Anything in backticks counts as part of the word, even spaces.
 """
 
 
 class Screen:
     """Records where text is currently printed.
 
-    There is one instance for the whole process, as for the standard streams, because worker threads have no access to
-    click's context.
+    The whole process shares one instance. The state cannot be kept in click's context, because worker threads have no
+    access to that context.
     """
 
     is_aside = False
     """Whether text goes to standard error."""
     hidden_by = ""
-    """The format of the document that is printed instead of the text, such as "json", or "" if text is shown."""
+    """"json" or "yaml" if a document in that format is printed instead of the text, and "" if text is shown."""
 
     @property
     def stream(self) -> TextIO:
@@ -61,7 +61,7 @@ screen = Screen()
 
 @contextmanager
 def text_aside() -> Iterator[None]:
-    """Send all text to standard error while the body runs."""
+    """Send all text to standard error while the `with` block runs."""
     before, screen.is_aside = screen.is_aside, True
     try:
         yield
@@ -71,7 +71,7 @@ def text_aside() -> Iterator[None]:
 
 @contextmanager
 def text_hidden_by(output: str) -> Iterator[None]:
-    """Hide all text while the body runs, if `output`, the value of --output, asks for a document."""
+    """Suppress all text while the `with` block runs, if `output` (the value of --output) is "json" or "yaml"."""
     before = screen.hidden_by
     screen.hidden_by = "" if output == "text" else output
     try:
@@ -98,8 +98,9 @@ def echo(
         escape: Show control characters instead of sending them to the terminal. Use it for any text that quotes an
             app, a task or a server.
         colour: The colour of the whole text, such as `yellow`.
-        err: Print to standard error, where a document never hides the text.
-        always: Print to standard error if a document hides the text. Use it for facts that the document lacks.
+        err: Print to standard error. Such text is printed even if a document was requested.
+        always: If a document was requested, print the text to standard error instead of suppressing it. Use it for
+            facts that the document lacks.
         nl: End the line.
         strip_colours: Remove all colours, even on a terminal.
     """
@@ -117,9 +118,9 @@ def echo(
 
 
 def get_line_width(*, err: bool = False) -> int:
-    """Return how many characters fit into a line of the text's stream, or of standard error with `err`.
+    """Return the terminal's width in characters, or `sys.maxsize` if the text does not go to a terminal.
 
-    There is no limit if the stream is not a terminal.
+    With `err`, look at standard error instead of the stream that `echo` currently uses.
     """
     # Imported here because it loads three compression libraries, and most commands print no table.
     import shutil
@@ -135,7 +136,8 @@ def wrap_message(text: str, *, err: bool = False) -> str:
     for line, following in zip(lines, [*lines[1:], ""], strict=True):
         # A quoted source line is recognized by the caret below it, and a line of a diff by its first character.
         is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
-        # Continuation lines are indented two columns further, but not beyond column 4 unless the line itself is.
+        # Indent continuation lines two columns more than the line itself, but by at most 4. If the line itself is
+        # indented by more than 4, use the same indentation.
         depth = len(line) - len(line.lstrip(" "))
         indent = min(depth + 2, max(depth, 4))
         wrapped_lines.append(line if is_quoted else wrap_text(line, indent, err=err))
@@ -155,7 +157,7 @@ def wrap_text(text: str, indent: int = 2, *, err: bool = False) -> str:
     for line in text.split("\n"):
         lines.append("")
         for word in re.findall(_UNBREAKABLE, line):
-            # A line that has only indentation or an arrow so far is not ended, even if the word is too long for it.
+            # Do not break a line that has only indentation or an arrow so far, even if the word does not fit.
             has_text = lines[-1].strip(" →")
             if has_text and len(click.unstyle(lines[-1] + word)) > room:
                 lines.append(" " * indent + word.lstrip())
@@ -174,9 +176,11 @@ def render(
 ) -> None:
     """Print a result in the format `output`, which is the value of --output.
 
-    For text, the function `text` prints it. For JSON and YAML, the function `document` converts it to plain data. With
-    `is_one_of_many`, the result is one of a series, and is printed as a single line of JSON or as one document of a
-    YAML stream.
+    For the format "text", `text(result)` does the printing. For JSON and YAML, `document(result)` converts the result
+    to plain data.
+
+    `is_one_of_many` means that the command prints a series of results. Each is then a single line of JSON, or one
+    document of a YAML stream.
     """
     if output == "text":
         text(result)
@@ -215,5 +219,8 @@ def show_would_change(change: str, output: str = "text") -> ExitCode:
 
 
 def print_cluster_name(name: str, source: object = "") -> None:
-    """Print on standard error which cluster a command is about to change. `source` is its inventory or its address."""
+    """Print on standard error which cluster a command is about to change.
+
+    `source` is the path of the cluster's inventory, or the cluster's address.
+    """
     echo(f"Cluster: {name} ({source})" if source else f"Cluster: {name}", err=True)

@@ -7,26 +7,26 @@ A command such as `bootstrap` (`setup/bootstrap.py`) does three things:
 3. It passes both to `Session.perform`, and returns the exit code. `perform` calls the runner (`operations/runner.py`),
    which locks the hosts, gathers their facts, plans, checks, asks and applies.
 
-Operations never print or ask by themselves. They call the methods of `Events`, which the session implements with the
-terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
+An operation consists of one or more *runs*. A run is one pass over a set of hosts, and produces a report.
 
-Words used here
----------------
-- A *run* is one pass over a set of hosts, with a connection to each and a report. An operation may make several.
-- A *document* is the JSON or YAML that --output asks for.
-- A *control machine* is a machine on which mesosctl runs. Several may manage one cluster.
-- The *servers* are the hosts of ZooKeeper, the masters and Marathon. They store a *record* of the cluster, from which
-  one control machine learns what the others have changed. That is called *catching up*.
+Operations never print or ask by themselves. They call the methods of `Events`, and the session implements those methods
+with the terminal. A command that only reads has no operation, and uses `Session.run` or `Session.status`.
+
+Catching up
+-----------
+Several operators may manage one cluster, each from their own machine. So the cluster's *servers* (the hosts of
+ZooKeeper, the masters and Marathon) keep a shared record of the cluster. To *catch up* is to fetch that record, and so
+learn what was changed from other machines.
 
 Errors and Ctrl-C
 -----------------
-A MesosctlError travels up to `main` (`__init__.py`), which prints it and exits with its code.
+A MesosctlError propagates to `main` (`__init__.py`), which prints the error and exits with its code.
 
-Ctrl-C undoes nothing, and the exit code is 130. What else happens depends on when it comes:
+Ctrl-C undoes nothing, and the exit code is 130. What else happens depends on the moment:
 
-- While hosts work through their steps, it stops that run, and the run's report says `interrupted`. `bootstrap` returns
-  that report like any other, so its view prints a summary of what was done until then.
-- At any other time, such as at the confirmation prompt, it travels up to `main` as an exception, and `main` prints
+- While hosts work through their steps, Ctrl-C stops that run, and the run's report says `interrupted`. `bootstrap`
+  returns that report like any other, so its view prints a summary of what was done until then.
+- At any other time, such as at the confirmation prompt, the exception propagates to `main`, and `main` prints
   "mesosctl: interrupted".
 
 Either way the runner releases the locks and completes the audit log. Running the command again continues the work.
@@ -74,12 +74,14 @@ class Session(Events):
     """One command's work with a cluster. Creating it raises InvalidInventory or UsageError for bad input.
 
     Args:
-        inventory: The inventory's file, whose warnings are printed, or a cluster that is already loaded.
+        inventory: The path of the inventory, or a cluster that is already loaded. With a path, the inventory's
+            warnings are printed.
         options: The options that all commands on hosts have, such as --limit.
-        stages: The stages (phases of the installation) whose names --limit accepts, besides hosts and roles.
-        bundle: An archive of software to install from, instead of the one that the inventory names.
-        uses_proxy: If False, the proxy's password may be missing.
-        copies_secrets: If False, the secrets that are only copied to hosts may be missing.
+        stages: The names of stages (phases of the installation) that --limit accepts, besides hosts and roles.
+        bundle: An archive of software to install from, instead of the archive that the inventory names.
+        uses_proxy: Whether the command uses the HTTP proxy. If not, the proxy's password need not be available.
+        copies_secrets: Whether the command copies the inventory's secrets to hosts. If not, secrets that have no
+            other purpose need not be available.
     """
 
     def __init__(
@@ -150,11 +152,11 @@ class Session(Events):
         return presenter.conclude()
 
     def _identify_cluster(self, *, dry_run: bool) -> None:
-        """Make sure that this machine knows which cluster it works on, and print its name before a real run."""
+        """Make sure that this machine knows the cluster's name and host keys, and print the name before a real run."""
         self._ensure_own_state_folder()
 
-        # Gathering facts needs the cluster's name and the hosts' SSH keys. If they are missing here, the servers may
-        # know them.
+        # Gathering facts needs the cluster's name and the hosts' SSH keys. If this machine lacks the name
+        # (`is_unnamed`) or a key, try to get them from the servers.
         if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
             self.catch_up(only_if_behind=True)
 
@@ -163,7 +165,7 @@ class Session(Events):
             print_cluster_name(self.cluster.name, self.cluster.path)
 
     def _collect_fields(self, *, dry_run: bool) -> Fields:
-        """Return the fields that the session adds to the document of --output."""
+        """Return the fields that the session adds to the JSON or YAML document that --output asks for."""
         fields: Fields = {"cluster": self.cluster.name}
 
         # A command without --dry-run may also make a dry run, to show its plan before it asks. Its document lists only
@@ -184,10 +186,12 @@ class Session(Events):
         self.context = replace(self._create_context(resolve_cluster(cluster)), open_apis=self.context.open_apis)
 
     def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
-        """Ask the servers what other control machines have changed, and read the inventory again.
+        """Ask the servers what was changed from other machines, and read the inventory again.
 
-        Returns the servers' record of the cluster, or None if they were not asked or did not answer. With
-        `only_if_behind` they are asked at most once, and only if this machine can tell that it is out of date.
+        Return the servers' record of the cluster, or None if the servers were not asked or did not answer.
+
+        With `only_if_behind`, the servers are asked at most once in a session, and only if this machine's cache visibly
+        lacks something.
         """
         from mesosctl.inspection.catch_up import catch_up, is_behind
 
@@ -201,7 +205,11 @@ class Session(Events):
         return newest
 
     def _ensure_own_state_folder(self) -> None:
-        """Give the cluster its own local folder for keys and passwords, if it shares its name with another cluster."""
+        """Give the cluster its own local folder for keys and passwords, if it has been sharing another cluster's
+        folder.
+
+        That can happen when two clusters have the same name.
+        """
         from mesosctl.inspection.catch_up import separate_state_folder
 
         if note := separate_state_folder(self.cluster):
@@ -209,7 +217,9 @@ class Session(Events):
             self.reload()
 
     def _create_context(self, cluster: Cluster) -> ClusterReader:
-        """Return the object through which an operation reaches the cluster. Its events go to this session."""
+        """Return the object through which an operation reaches the cluster. The operation's events go to this
+        session.
+        """
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
@@ -223,7 +233,7 @@ class Session(Events):
     def ask_for_logins(self) -> None:
         """Log in to the selected hosts, so that every password is asked for now, and then turn prompts off.
 
-        This is for a command that forks, because its processes could not share the passwords that are typed later.
+        This is for a command that forks. A password that is typed after the fork would be known to only one process.
         """
         prompts = current_prompts()
         # There is nothing to do if nobody can be asked, and no password was given with -k or -K.
@@ -253,8 +263,9 @@ class Session(Events):
                 run.report.interrupted = True
 
     def look_at_certificates(self) -> None:
-        """Read when the hosts' certificates expire, so that a command that does not call `run` can warn of expiry
-        too.
+        """Read when the hosts' certificates expire, for the warning that is printed when the command ends.
+
+        `run` does this by itself, so only commands that do not call `run` need this method.
         """
         with replace(self.context, action="look at").open_run() as run:
             record_certificate_expiry(run)
@@ -276,13 +287,13 @@ class Session(Events):
     def _catch_up_after_status(self, status: ClusterStatus) -> bool:
         """Catch up if the status suggests that this machine is out of date. Return whether to fetch the status again.
 
-        Someone on another control machine may have rotated the cluster's secrets, or recorded a host's new address.
+        Someone on another machine may have rotated the cluster's secrets, or recorded a host's new address.
         """
         if status.out_of_date:
             return self.catch_up() is not None
 
-        # A host has a `place` if its address was looked up, instead of being taken from the inventory as it is. Only
-        # such an address can be outdated here.
+        # The cluster may seem broken only because this machine has an old address for a host. That is possible only if
+        # an address was looked up, instead of being taken directly from the inventory. Such a host has a `place`.
         if status.is_working or not any(host.place for host in self.cluster.hosts):
             return False
 
@@ -301,7 +312,7 @@ class Session(Events):
         """Keep the report of a finished run for the command's JSON or YAML document, if one was requested."""
         if envelope.is_requested():
             runs = self._real_run_documents if writes else self._dry_run_documents
-            # The document is made now, because the operation may add later runs to this report.
+            # Convert the report now, because the operation may add the results of later runs to the same report.
             runs.append(summary.build_document(report))
 
     def say(self, text: str) -> None:
@@ -315,7 +326,7 @@ class Session(Events):
 
 
 def ask_passwords(options: RunOptions) -> None:
-    """Prompt for the passwords of -k and -K now, instead of later when a host needs them."""
+    """Prompt for the passwords that -k (login) and -K (sudo) ask for, before any host needs them."""
     fix = "set it in the inventory: ssh.password or ssh.sudo_password, as env:NAME or file:PATH"
     typed = current_prompts().typed_ahead
     if options.ask_login and Purpose.LOGIN not in typed:

@@ -1,13 +1,13 @@
-"""Views, which show an operation to the user, and the `Presenter`, which calls their methods in order.
+"""Views, which show an operation to the user, and the `Presenter`, which calls a view's methods in order.
 
-An operation decides and acts, and returns data: first a plan, then an outcome. Its view turns these into text for
+An operation decides and acts, and returns data: first a plan, then an outcome. Its view turns that data into text for
 people, a document (JSON or YAML) for programs, and an exit code. A view contacts nothing and asks nothing.
 
 Every command that changes something has a view of this family:
 
     View                 the base; enough for an operation that only writes files on this machine
       ClusterView        for an operation on hosts (`cluster_view.py`)
-        ReportView       for one whose result is a report of what changed on each host, such as `bootstrap`
+        ReportView       for an operation that reports what changed on each host, such as `bootstrap`
       MarathonView       for an operation on apps, jobs or secrets, which also emits events while it runs
 """
 
@@ -33,33 +33,36 @@ class ShownPlan(Protocol):
 P = TypeVar("P", bound=ShownPlan)
 """The type of an operation's plan."""
 R = TypeVar("R")
-"""The type of its outcome."""
+"""The type of an operation's outcome."""
 E = TypeVar("E")
-"""The type of its events."""
+"""The type of an operation's events."""
 
 
 class View(Generic[P, R]):
     """Decides how one operation is shown to the user. A subclass overrides only the methods that it needs.
 
-    Wherever `outcome` is None, the plan was not applied. Either this was a dry run, or there was nothing to do, or
-    (only in `document`) the command has failed.
+    If a method's `outcome` is None, the plan was not applied: this was a dry run, or there was nothing to do.
+    `document` also gets None if the command has failed.
     """
 
     diff = False
     """Whether --diff was given."""
     needs_operator: ClassVar[bool] = False
-    """Whether the command fails at once if it needs a confirmation and nobody is at the terminal to give it.
+    """Whether to check at the very start that somebody is at the terminal to confirm the operation.
 
-    Otherwise it fails only after showing the plan.
+    If this is False, a command that nobody can confirm fails only after it has shown the plan.
     """
     yes_option: ClassVar[str] = "--yes"
-    """The option that skips the confirmation. The error message of that failure recommends it."""
+    """The option that skips the confirmation. The error message recommends it if nobody is at the terminal."""
 
     def show_plan(self, plan: P, *, dry_run: bool) -> None:
         """Print what will be done, or in a dry run what would be."""
 
     def show_result(self, plan: P, outcome: R | None) -> None:
-        """Print how the operation has ended. After a dry run with pending changes, the plan is all there is to show."""
+        """Print how the operation has ended.
+
+        After a dry run with pending changes, this prints nothing, because `show_plan` has already listed the changes.
+        """
         if outcome is not None:
             self.show_outcome(plan, outcome)
         elif not plan.pending:
@@ -78,18 +81,19 @@ class View(Generic[P, R]):
     def document(self, plan: P | None, outcome: R | None) -> Fields:
         """Return the command's own fields for --output, without secrets.
 
-        `plan` and `outcome` are None if the command has ended before it had them.
+        `plan` is None if the command ended before it had a plan, and likewise for `outcome`.
         """
         return {}
 
     def refused_plan(self, refusal: RefusedError) -> P | None:
-        """Return the plan that a RefusedError carries, if any. It goes into the document, and is not printed as
-        text.
+        """Return the plan that is attached to a RefusedError, if any.
+
+        That plan appears in the document, but is not printed as text.
         """
         return None
 
     def close(self) -> None:
-        """End a live display. This is called however the operation ends."""
+        """End a live display. This is called after success, after a failure, and after Ctrl-C."""
 
 
 class MarathonView(View[P, R], Generic[P, E, R]):
@@ -97,7 +101,7 @@ class MarathonView(View[P, R], Generic[P, E, R]):
 
     def __init__(self) -> None:
         self.events: list[E] = []
-        """The events so far. With them, `document` can tell how far a failed operation came."""
+        """The events so far. `document` uses them to report how far a failed operation got."""
 
     def receive_event(self, event: E) -> None:
         if self.is_recorded(event):
@@ -113,7 +117,7 @@ class MarathonView(View[P, R], Generic[P, E, R]):
 
 
 class Presenter(Generic[P, R]):
-    """Takes a view through one operation, and prints the requested document however the operation ends.
+    """Calls a view's methods for one operation, and prints the requested document even if the operation fails.
 
         with presenter.reporting_errors():
             presenter.show_plan(plan)
@@ -121,7 +125,7 @@ class Presenter(Generic[P, R]):
             presenter.show_result(plan, outcome)
         return presenter.conclude()
 
-    `shared_fields` returns the fields that the caller adds to those of the view.
+    `shared_fields` returns extra fields for the document, in addition to the view's own fields.
     """
 
     def __init__(self, view: View[P, R], *, dry_run: bool, shared_fields: Callable[[], Fields] = dict) -> None:
@@ -134,9 +138,7 @@ class Presenter(Generic[P, R]):
 
     @contextmanager
     def reporting_errors(self) -> Iterator[None]:
-        """If the `with` block raises or is interrupted, print the document with what is known so far, and raise
-        again.
-        """
+        """If the `with` block raises or is interrupted, print the document as far as it is known, and raise again."""
         with envelope.reporting_errors(self._collect_fields), closing(self._view):
             try:
                 yield
@@ -145,7 +147,7 @@ class Presenter(Generic[P, R]):
                 raise
 
     def show_plan(self, plan: P, *, is_refused: bool = False) -> None:
-        """Print the plan. One that `is_refused` will not be applied, so it is worded like a dry run."""
+        """Print the plan. A refused plan will not be applied, so it is worded like a dry run."""
         self._plan = plan
         self._view.show_plan(plan, dry_run=self._dry_run or is_refused)
 
