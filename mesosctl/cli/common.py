@@ -232,9 +232,9 @@ def _make_limit_option(*, with_stages: bool) -> Callable[[Function], Function]:
         inventory = ctx.meta.get(_INVENTORY_KEY) or first_unparsed
         return complete_limit(inventory, incomplete, with_stages=with_stages)
 
-    others = ", roles or stages" if with_stages else " or roles"
-    text = f"Only these hosts (wildcards: * and ?){others}, separated by commas."
-    return click.option("-l", "--limit", multiple=True, metavar="NAMES", shell_complete=complete, help=text)
+    other_kinds = ", roles or stages" if with_stages else " or roles"
+    help_text = f"Only these hosts (wildcards: * and ?){other_kinds}, separated by commas."
+    return click.option("-l", "--limit", multiple=True, metavar="NAMES", shell_complete=complete, help=help_text)
 
 
 limit_option = _make_limit_option(with_stages=False)

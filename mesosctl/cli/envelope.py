@@ -45,21 +45,21 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
     def decorate(function: Callable[..., ExitCode]) -> Callable[..., ExitCode]:
         # A command with the decorator `run_options` has --output already, and would suppress its text for JSON or YAML.
         # Always pass `output="text"` to such a command, so that the text is still printed.
-        has_option = any(param.name == "output" for param in getattr(function, "__click_params__", ()))
-        as_text = functools.partial(function, output="text") if has_option else function
+        has_output_option = any(param.name == "output" for param in getattr(function, "__click_params__", ()))
+        run_with_text = functools.partial(function, output="text") if has_output_option else function
 
         @functools.wraps(function)
         def command(output: str, **arguments: Any) -> ExitCode:
             if output == "text":
-                return as_text(**arguments)
+                return run_with_text(**arguments)
             context = click.get_current_context()
             context.meta.update({OWES_DOCUMENT: context, _ACTION_KEY: action})
             # `text_to_stderr` keeps standard output free for the document. `dict` is passed as a function that returns
             # no extra fields.
             with text_aside(), reporting_errors(dict):
-                return conclude(as_text(**arguments), dict)
+                return conclude(run_with_text(**arguments), dict)
 
-        return command if has_option else output_option(command)
+        return command if has_output_option else output_option(command)
 
     return decorate
 
