@@ -1,15 +1,15 @@
 """Determines whether the URLs of an app are served by the ingress, and if not, why.
 
-The ingress is an HAProxy on one or more hosts that sends outside requests to apps. A *route* tells it how to serve one
-port of an app: under host names, and at a *service port* on which the ingress itself listens. So a port has one URL for
-each of its host names, and may have one for its service port on each ingress host.
+The ingress is an HAProxy on one or more hosts that sends outside requests to apps. A *route* tells HAProxy how to serve
+one port of an app. The route can have host names, which give URLs such as `http://shop.example`. It can also have a
+*service port*, on which every ingress host listens, as in `http://10.0.0.5:10000`.
 
 Each ingress host regularly reports which *revision* of each route it has applied, and which faults it has found. A
-revision consists of two digests: one of the route's tasks, and one of its *layout*, which is everything else. `Serving`
-compares these reports with the routes that Marathon wants (see `routes.py`).
+revision consists of two hashes. One covers the route's tasks, and the other covers the rest of the route, which is
+called its *layout*. `Serving` compares these reports with the routes that Marathon wants (see `routes.py`).
 
-No other module decides whether a URL is served. Reports are not stored, because a new leader receives them again within
-seconds.
+No other module decides whether a URL is served. Reports are kept only in memory, because a new leader receives them
+again within seconds.
 """
 
 from __future__ import annotations
@@ -48,11 +48,14 @@ class _Received(NamedTuple):
     report: IngressReport
     at: float
     faults_since: dict[tuple[str, str, RouteFault], float]
-    """When each of its faults was first reported, by the route's key, the digest of its layout, and the fault."""
+    """When the host first reported each of these faults. The key is (route's key, hash of its layout, fault)."""
 
 
 class _Finding(NamedTuple):
-    """The state of a URL, with the ingress hosts to which it applies and for how many seconds it has lasted."""
+    """The state of a URL and the reason for it.
+
+    `hosts` are the ingress hosts where the URL has this state, and `seconds` is how long the state has lasted.
+    """
 
     state: UrlState
     reason: str = ""
@@ -71,9 +74,9 @@ class _Port(NamedTuple):
     live: LiveRoute
     """The same route as it is sent to the ingress, with its tasks and its revision."""
     ready: frozenset[str]
-    """The ids of the tasks of the current configuration that should get requests."""
+    """The ids of the tasks that run the app's current configuration and have passed their checks."""
     age: float
-    """The seconds since that configuration was created."""
+    """The seconds since the app's configuration was last changed."""
 
     @property
     def key(self) -> str:
@@ -92,7 +95,7 @@ class Serving:
         self._first_report_at: float | None = None
 
     def receive(self, report: IngressReport) -> None:
-        """Store a host's report, keeping the start time of each fault that it had already reported."""
+        """Store a host's report. A fault that the host has reported before keeps its original start time."""
         now = self._clock.monotonic()
         previous = self._received.pop(report.host, None)
         known_since = previous.faults_since if previous else {}
@@ -129,10 +132,10 @@ class Serving:
         return tuple(url for port in self._list_ports(app_routes) for url in self._judge_urls(port, hosts))
 
     def find_warnings(self, app: RunSpec) -> Iterator[AppWarning]:
-        """Yield the problems of URLs that are served nevertheless.
+        """Yield warnings about problems that do not stop the app's URLs from being served.
 
-        These are failed certificate orders, names without a certificate, some unreachable tasks, and tasks that listen
-        only on a loopback address.
+        These are: a failed certificate order, a host name without a certificate, tasks that the ingress cannot reach
+        while it reaches others, and tasks that listen only on a loopback address.
         """
         for message in self.describe_failed_orders(app):
             yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
@@ -175,9 +178,10 @@ class Serving:
                 yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
 
     def _list_ingress_hosts(self) -> list[str]:
-        """Return the ingress hosts that are reporting, and the others that their reports mention.
+        """Return the names of all ingress hosts, including silent hosts.
 
-        If none is reporting, the most recent report is used.
+        Each report lists all ingress hosts of the cluster. The names come from the recent reports or, if every host is
+        silent, from the last report that arrived.
         """
         if not self._workloads.has_ingress:
             return []
@@ -190,8 +194,9 @@ class Serving:
         return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
 
     def _list_ports(self, app_routes: AppRoutes) -> Iterator[_Port]:
-        """Yield each of the app's ports that has a route, including routes that are not served because of a wrong
-        label.
+        """Yield each of the app's ports that has a route.
+
+        This includes `exposure.refused`, the routes that are not served because of an invalid label.
         """
         version = config_version(app_routes.app)
         instances = self._workloads.instances(app_routes.app.id)
@@ -206,7 +211,8 @@ class Serving:
     def _judge_urls(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
         """Yield the URLs of one port with their states: first its host names, then its service port on each host.
 
-        A URL is `required` if the app counts as not served without it.
+        A URL is marked as `required` if the app's labels ask for it, the app should have instances, and this ingress is
+        responsible for the route. An app counts as not served while a required URL is not served.
         """
         route, facts = port.requested, self.facts() or IngressFacts()
         is_asked_for = _is_asked_for(port.owned, route)
@@ -239,7 +245,10 @@ class Serving:
             yield _apply_finding(template, self._judge_on_hosts(port, hosts, name=None))
 
     def _judge_on_hosts(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
-        """Return the worst finding of these hosts about the host name `name`, or the service port if that is None."""
+        """Judge one URL on each of these ingress hosts, and return the worst finding.
+
+        `name` is the URL's host name, or None for the service port.
+        """
         if not self._workloads.has_ingress:
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
         if problem := _find_definition_problem(port, name, self.facts()):
@@ -254,10 +263,10 @@ class Serving:
         return worst._replace(hosts=tuple(affected_hosts))
 
     def _judge_on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
-        """Return the state of a host name, or of the service port if `name` is None, on one ingress host.
+        """Return the state of one URL on one ingress host. `name` is the URL's host name, or None for the service port.
 
-        It is served if the host has applied the current route, reports no fault for it, and can reach at least one
-        ready task.
+        The URL is served if the host has applied the current route, reports no fault for the route, and can reach at
+        least one ready task.
         """
         if not self._is_fresh(host):
             return self._judge_silent_host(host)
@@ -295,8 +304,8 @@ class Serving:
     def _judge_silent_host(self, host: str) -> _Finding:
         """Return the finding for a host without a recent report.
 
-        A host that has never reported counts as pending for a short time after this leader's first report from any
-        host.
+        A new leader does not receive all reports at once. So a host that has never reported counts as pending for
+        `STALE_SECONDS`, starting from the first report of any host.
         """
         now = self._clock.monotonic()
         if host in self._received:
@@ -308,9 +317,9 @@ class Serving:
 
 
 def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
-    """Return why no ingress host can serve the host name `name`, or the service port if that is None.
+    """Return why no ingress host can serve a URL, or None if the app's labels and the ingress's settings allow it.
 
-    The result is None if neither the app's labels nor the settings of the ingress rule it out.
+    `name` is the URL's host name, or None for the service port.
     """
     app_routes, route = port.owned, port.requested
 
@@ -319,7 +328,7 @@ def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts 
         reason = UrlReason.OTHER_GROUP
         message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
     elif route in app_routes.exposure.refused:
-        # The app has a wrong label for this port.
+        # The app has an invalid label for this port.
         problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
         reason = UrlReason.BAD_LABEL
         message = next(problem.sentence for problem in problems if problem.ends_service)
@@ -351,7 +360,7 @@ def _judge_without_ready_tasks(port: _Port) -> _Finding:
 
 
 def _list_unreachable_faults(port: _Port, report: IngressReport) -> list[RouteFault]:
-    """Return the report's faults about ready tasks of this port, to which that host cannot connect."""
+    """Return a fault for each ready task of this port that the reporting host cannot connect to."""
     return [fault for fault in report.faults.get(port.key, ()) if fault.task in port.ready]
 
 
@@ -366,8 +375,8 @@ def _make_loopback_warning(host: str) -> AppWarning:
 def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
     """Return whether the app's labels explicitly ask for this port to be served.
 
-    That is so if the port has `HAPROXY_n_` labels of its own. `HAPROXY_GROUP` without any such labels asks only for the
-    first port, because the others may be unused.
+    A label such as `HAPROXY_1_VHOST` asks for the port with that index. An app may also have `HAPROXY_GROUP` and no
+    label for any single port. That asks only for its first port, because the other ports may be unused.
     """
     labels = app_routes.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
@@ -375,7 +384,7 @@ def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
     if "HAPROXY_GROUP" not in labels:
         return False
 
-    # Both lists are in the order of the ports, so the first port heads one of them.
+    # Both lists are sorted by port index, so the app's first port is at the head of one of the two.
     served, refused = app_routes.exposure.routes, app_routes.exposure.refused
     first_index = min(head.index for head in (*served[:1], *refused[:1]))
     if route.index != first_index:

@@ -1,8 +1,12 @@
 """Isolates the apps, pods and jobs that Marathon cannot act on, so that they do not affect the others.
 
-Such an item is *set aside*: it is kept, and can still be changed or deleted. There are two causes. `DefinitionReviews`
-finds defects in a stored definition that an earlier release of mesosctl accepted. `Faults` catches exceptions that
-occur while Marathon works on one item, which would otherwise crash this leader and every leader after it.
+Such an item is *set aside*: Marathon keeps it, and users can still change or delete it. This has two possible causes:
+
+`DefinitionReviews` finds defects in stored definitions. The API rejects such defects today, but an earlier release of
+mesosctl may have accepted them.
+
+`Faults` catches exceptions that occur while Marathon works on one item. Without it, such an exception would crash this
+leader, and every later leader that loads the same item.
 """
 
 from __future__ import annotations
@@ -23,12 +27,13 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 log = logging.getLogger(__name__)
 
 RETRY_SECONDS = 60.0
-"""For how long an item's launches pause after an exception. Then they are retried, as the cause may have passed."""
+"""How long an item's launches pause after an exception. They are then retried, since the cause may be gone."""
 _MAX_CAUSE_CHARACTERS = 300
 _MAX_LAUNCH_BYTES = 2**24
 """The size limit of one launch.
 
-The master refuses a call of more than 32 MiB, so an oversized launch would make the others in the same call fail too.
+One call to the master can carry several launches, and the master refuses a call of more than 32 MiB. An oversized
+launch would therefore make the other launches fail too.
 """
 
 
@@ -51,9 +56,10 @@ class Faults:
 
     @contextmanager
     def contain_errors(self, id: str, step: str) -> Iterator[None]:
-        """Run a step for one item, and catch any exception: it ends only the step, and sets the item aside.
+        """Wrap one step of work on an item. An exception is caught, and sets the item aside.
 
-        `step` completes the message "Marathon cannot …", as in "launch it".
+        `step` completes the message "Marathon cannot …", as in "launch it". If the same step succeeds later, the item
+        is no longer set aside.
         """
         try:
             yield
@@ -67,7 +73,7 @@ class Faults:
         return self._faults[id].reason if id in self._faults else None
 
     def is_paused(self, id: str) -> bool:
-        """Return whether the item's last exception is so recent that it should not be launched."""
+        """Return whether the item's last exception is so recent that the item should not be launched."""
         return id in self._faults and self._clock.monotonic() < self._faults[id].at + RETRY_SECONDS
 
     def ids(self) -> list[str]:
@@ -87,14 +93,17 @@ class Faults:
 
 
 class DefinitionReview(NamedTuple):
-    """The result of examining one configuration of an app or a pod."""
+    """The result of examining one configuration of an app or a pod.
+
+    A configuration is the definition apart from its number of instances.
+    """
 
     configuration: str
     """The version of the configuration that was reviewed."""
     defect: str | None
     """Why no instance can be launched, or None."""
     is_oversized: bool
-    """Whether a single instance already exceeds the default size limits for definitions."""
+    """Whether the definition exceeds the default size limits even when it is scaled to one instance."""
 
 
 class DefinitionReviews:

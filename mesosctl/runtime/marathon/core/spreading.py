@@ -1,13 +1,15 @@
-"""Lets a new instance wait briefly for an agent that spreads its app better over a `GROUP_BY` constraint.
+"""Delays a launch briefly, if another agent would spread the app's instances better.
 
-`GROUP_BY` spreads instances evenly over groups of agents, such as racks. But it knows only the groups that already have
-an instance, and Marathon knows agents only from their offers. An agent whose offer has just gone to another app is
-missing from the next offers, although it has room. So the latest offers are remembered. An instance passes up an offer
-from an *occupied* group, which already has an instance of the app, while a remembered offer shows room in a *vacant*
-group.
+A `GROUP_BY` constraint spreads instances evenly over groups of agents, such as racks. But the constraint only compares
+the groups that already have an instance. Marathon learns about other groups only from offers. If an agent's offer has
+just gone to another app, that agent is missing from the next offers, although it has room. All instances could then
+land in one group.
 
-The wait lasts at most `_WAIT_SECONDS`, because the agent of the remembered offer may have gone or filled up. An app
-whose wait has run out does not wait again until all its queued instances have been launched.
+So this module remembers the latest offers. A group is *occupied* if it has an instance of the app, and *vacant*
+otherwise. An instance passes up an offer from an occupied group while a remembered offer shows room in a vacant group.
+
+The wait lasts at most `_WAIT_SECONDS`, because the agent of the remembered offer may have left or filled up. After a
+wait has run out, the app does not wait again until all its queued instances have been launched.
 """
 
 from __future__ import annotations
@@ -27,8 +29,9 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 from mesosctl.shared.marathon_model import RunSpec
 
 _WAIT_SECONDS = 2.0
-"""Two of the master's allocation intervals. It is shorter than the time after which an upgrade stops an old instance to
-make room.
+"""The longest wait, which is two of the master's allocation intervals.
+
+An upgrade stops an old instance to make room if a new instance waits too long. This wait is shorter than that limit.
 """
 _MEMORY_SECONDS = 5.0
 """An offer that is older than this is no evidence that its agent has room."""
@@ -53,9 +56,12 @@ class Spreading:
         self._seen: dict[str, _SeenOffer] = {}
         """The latest offer of each agent, by agent id, oldest first."""
         self._candidates: dict[str, deque[str]] = {}
-        """For each app id, the agents that have not been ruled out during the current batch of offers."""
+        """For each app id, the agents that might still have room in a vacant group. It is reset after each batch of
+        offers.
+        """
         self._waits: dict[str, Timer] = {}
         self._have_waited: set[str] = set()
+        """The ids of the apps whose wait has run out."""
 
     def remember_offer(self, remaining: RemainingOffer) -> None:
         """Remember what is left of an offer."""
@@ -65,9 +71,9 @@ class Spreading:
             del self._seen[next(iter(self._seen))]
 
     def should_pass_up(self, app: RunSpec, remaining: RemainingOffer, placed: PlacedAgents) -> bool:
-        """Return whether a new instance should leave this offer and wait for a better one. If so, the wait begins.
+        """Return whether a new instance should skip this offer and wait for a better agent. If so, start the wait.
 
-        `remaining` is what is left of the offer, and `placed` tells on which agents the app has instances.
+        `remaining` is what is left of the offer, and `placed` tells which agents have instances of the app.
         """
         if app.id in self._have_waited or not joins_occupied_group(app.constraints, remaining.agent, placed):
             return False
@@ -89,10 +95,10 @@ class Spreading:
             self._waits.pop(app_id).cancel()
 
     def _knows_vacant_group(self, app: RunSpec, placed: PlacedAgents) -> bool:
-        """Return whether a remembered offer has room for the app in a group that has no instance of it.
+        """Return whether a remembered offer has room for the app in a group that has no instance of the app.
 
-        Within a batch of offers, groups only fill and offers only shrink, so an agent that is ruled out is not examined
-        again.
+        An agent that was ruled out is not examined again in the same batch of offers. Its result cannot change, because
+        within a batch, groups only gain instances and offers only shrink.
         """
         if app.id not in self._candidates:
             self._candidates[app.id] = deque(self._seen)
@@ -110,10 +116,10 @@ class Spreading:
         return isinstance(self._matcher.match(app, seen.remaining, placed, self._clock.now()), Match)
 
     def _begin_wait(self, app_id: str) -> None:
-        """Start the app's wait, and ask for offers now and again at its end.
+        """Start the app's wait. Ask for offers now, and again when the wait ends.
 
-        The master holds back declined offers. The first request brings back the better agent's offer, and the second
-        the offers that were passed up.
+        The master does not repeat a declined offer unless Marathon asks. The first request brings back the better
+        agent's offer. The second request brings back the offers that were passed up.
         """
         self._waits[app_id] = self._clock.after(_WAIT_SECONDS, lambda: self._end_wait(app_id))
         self._want_offers()

@@ -1,15 +1,16 @@
 """The state of Marathon as immutable structs: instances, tasks, reservations, deployments and histories.
 
-They have the same form in memory and in the store. An *instance* is one copy of an app or a pod. When its task ends,
-the instance gets a new task (its next *incarnation*), until its *goal* is to be stopped or removed. Times are seconds
-since the epoch.
+The structs have the same form in memory and in the store. Times are seconds since the epoch.
 
-An instance with persistent volumes runs on a reservation on one agent, its *site*. To move it, Marathon reserves a
-*spare* site on another agent, and *holds* the instance stopped while a client copies the data. Then comes the *switch*,
-in which site and spare change places.
+An *instance* is one copy of an app or a pod. When its task ends, the instance gets a new task, which is called its next
+*incarnation*. This goes on for as long as the instance's `goal` is RUNNING.
 
-The structs of which there are many have `gc=False`, because the garbage collector's pauses would grow with their
-number. That is safe because they are never part of a reference cycle.
+An instance with persistent volumes runs on a reservation on one agent, its *site*. To move the instance, Marathon
+reserves a *spare* site on another agent. A *hold* keeps the instance stopped while a client of the API copies the data.
+Then comes the *switch*, in which site and spare change places.
+
+Some structs exist in large numbers, which would lengthen the pauses of Python's garbage collector. They have
+`gc=False`. That is safe because they are never part of a reference cycle.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ from mesosctl.shared.marathon_model import Group, Pod, RunSpec
 _INSTANCE_SEPARATOR = ".instance-"
 """The separator between the app's name and the UUID in an instance's id."""
 _TASK_ID_NAMESPACE = uuid.UUID("5b0f7c3e-3a5c-4f2b-9a53-0f6f6f0f5a11")
-"""The namespace of the UUID in an app's task id, which is derived from the instance's id and incarnation."""
+"""The UUID namespace in which an app's task ids are derived from the instance's id and incarnation."""
 MAX_MESSAGE_CHARACTERS = 4096
 """How much of an executor's status message is stored. The message itself can be of any length."""
 
@@ -40,7 +41,7 @@ class Condition(StrEnum):
     SCHEDULED = "Scheduled"
     """Without a task, waiting in the launch queue."""
     RESERVED = "Reserved"
-    """Without a task and not in the launch queue, but with its reservation kept. This is a suspended instance."""
+    """Without a task and not in the launch queue. The instance was stopped, but keeps its reservation."""
     PROVISIONED = "Provisioned"
     """The launch was sent to the master."""
     STAGING = "Staging"
@@ -81,7 +82,7 @@ _TERMINAL = frozenset(
 
 
 class Goal(StrEnum):
-    """What Marathon wants to become of an instance."""
+    """What Marathon wants to happen to an instance."""
 
     RUNNING = "Running"
     STOPPED = "Stopped"
@@ -101,7 +102,8 @@ class TaskAgent(msgspec.Struct, frozen=True, gc=False):
     address: str | None = None
     """The agent's IP address.
 
-    Health checks and port probes prefer it to `host`, which may not resolve, or may come to resolve to another machine.
+    Health checks and port probes use the address instead of `host`. The host name may not resolve, or may later resolve
+    to another machine.
     """
 
 
@@ -122,7 +124,7 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     since: float = 0.0
     """Time of the last change of `condition`."""
     agent_port: int | None = None
-    """The port of the task's agent, recorded at the task's first status. Releases before 0.7 did not record it."""
+    """The TCP port of the task's agent, recorded at the task's first status. mesosctl before 0.7 did not record it."""
 
     @property
     def host_ports(self) -> tuple[int, ...]:
@@ -140,13 +142,13 @@ class VolumeState(StrEnum):
     """Whether a persistent volume has been used, which determines what happens if an offer lacks it."""
 
     USED = "used"
-    """It may hold data. If it is missing, its instance waits for it."""
+    """The volume may hold data. If it is missing, its instance waits for it."""
     UNUSED = "unused"
-    """It was added to an existing reservation, and no task has started on it. If missing, it is created again."""
+    """The volume was added to an existing reservation, and no task has used it. If missing, it is created again."""
     UNUSABLE = "unusable"
-    """It was added to an existing reservation, but its agent could not create it.
+    """The volume was added to an existing reservation, but the agent could not create it.
 
-    It does not count as an existing volume, so the app can be rolled back to a definition without it.
+    It does not count as an existing volume, so the app can be rolled back to a definition without this volume.
     """
 
 
@@ -157,7 +159,7 @@ class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """The volume's path in the container; for a pod, the volume's name."""
     id: str
     size: int = 0
-    """The size in MB. Releases before 0.5 recorded neither this nor `root`."""
+    """The size in MB. Records from mesosctl before 0.5 have neither `size` nor `root`."""
     root: str = ""
     """The directory, on the agent, of the disk that holds the volume. It is empty for the agent's default disk."""
     state: VolumeState = VolumeState.USED
@@ -187,7 +189,7 @@ class Hold(msgspec.Struct, frozen=True):
     seconds: float | None = None
     """How long the hold lasts unless it is renewed. With None, it lasts until it is released."""
     host: str = ""
-    """If the instance has no volumes yet, the only host on which it may get them, or "" for any."""
+    """If the instance has no volumes yet: the host where they must be created, or "" for any host."""
 
 
 class Relocation(msgspec.Struct, frozen=True):
@@ -196,7 +198,7 @@ class Relocation(msgspec.Struct, frozen=True):
     host: str = ""
     """The only host that the instance may move to, or "" for any."""
     switched_at: int | None = None
-    """An incarnation, not a time: the first one that may have written to the copied volumes.
+    """The first incarnation that may have written to the copied volumes. Despite its name, this is not a time.
 
     It is None before the switch, while the original volumes are in use.
     """
@@ -207,7 +209,7 @@ class TaskPlace(msgspec.Struct, frozen=True, gc=False):
 
     task_id: str = field(name="taskId")
     instance: str = field(name="instance")
-    """The id that clients know: that of a pod's instance, or of an app's task."""
+    """The id that clients know. For a pod, this is the instance's id. For an app, it is the task's id."""
     host: str = field(name="host")
     agent_id: str = field(name="agentId")
     version: str = field(name="version")
@@ -239,7 +241,7 @@ class CrashSeries(msgspec.Struct, frozen=True):
     configuration: str
     """The version of the app's configuration that crashed. A new configuration begins a new series."""
     exceeded_mem: float | None = None
-    """The `mem` of a task that was killed for using more."""
+    """The memory limit of a task that was killed for exceeding it."""
     is_mixed: bool = False
     """Whether the crashes are of different kinds."""
     is_new_cause: bool = False
@@ -247,7 +249,10 @@ class CrashSeries(msgspec.Struct, frozen=True):
 
 
 class Instance(msgspec.Struct, frozen=True, gc=False):
-    """One copy of an app or a pod. `app` is the definition that it runs, which may be an old one in an upgrade."""
+    """One copy of an app or a pod.
+
+    `app` is the definition that the instance runs. During an upgrade, that may be an older definition.
+    """
 
     id: str
     app: RunSpec
@@ -256,25 +261,26 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     condition: Condition = Condition.SCHEDULED
     goal: Goal = Goal.RUNNING
     incarnation: int = 1
-    """The number of the task that it has or is waiting for, counted from 1."""
+    """The number of the instance's current task, or of the task that it is waiting for. The first task is 1."""
     agent: TaskAgent | None = None
     task: InstanceTask | None = None
     created: float = 0.0
     others: tuple[InstanceTask, ...] = ()
-    """The tasks of a pod's second and later containers. That of the first container is `task`."""
+    """The tasks of a pod's second and later containers. The first container's task is `task`."""
     reservation: Reservation | None = None
     crashes: CrashSeries | None = None
-    """The instance's consecutive crashes, as of the end of its last task. They are stored so that the next leader knows
-    them.
-    """
+    """The instance's consecutive crashes, up to the end of its last task. They are stored for the next leader."""
     hold: Hold | None = None
     """Set while the instance is kept stopped for a client that reads or fills its volumes."""
     move: Relocation | None = None
     """Set while the instance is moving to another agent."""
     spare: ReservationSite | None = None
-    """A second reservation, which no task may use: the destination of a move or, after the switch, its origin."""
+    """A second reservation, which no task may use.
+
+    Before the switch, it is the destination of a move. After the switch, it is the old site.
+    """
     hostname: str | None = None
-    """The host name that its container keeps from task to task; see `resident_containers.py`."""
+    """The host name that the instance's container keeps from task to task; see `resident_containers.py`."""
 
     @property
     def app_id(self) -> str:
@@ -282,12 +288,12 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def tasks(self) -> tuple[InstanceTask, ...]:
-        """All tasks that it has."""
+        """All of the instance's tasks."""
         return (self.task, *self.others) if self.task else ()
 
     @property
     def lost_at(self) -> float:
-        """When the agent of an unreachable instance was lost. That can be long before Marathon heard of it."""
+        """When the agent of an unreachable instance was lost. That can be long before Marathon learned of the loss."""
         status = self.task.status if self.task else None
         return status.unreachable_time.nanoseconds / 1e9 if status and status.unreachable_time else self.since
 
@@ -298,7 +304,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def site(self) -> ReservationSite | None:
-        """The reservation that its tasks use, once that is confirmed."""
+        """The reservation that the instance's tasks use, or None until a reservation is confirmed."""
         if self.agent and self.reservation and self.reservation.confirmed:
             return ReservationSite(self.agent, self.reservation)
         return None
@@ -316,7 +322,9 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def task_id(self) -> str:
-        """The id of its current task, or else of its next one. For a pod, that of the first container."""
+        """The id of the instance's current task, or else of its next task. For a pod, the first container's task
+        counts.
+        """
         if self.task:
             return self.task.id
         if isinstance(self.app, Pod):
@@ -334,10 +342,11 @@ def safe_id(app_id: str) -> str:
 
 
 def derive_app_and_instance_id(task_id: str) -> tuple[str, str]:
-    """Return the app id and the instance id of an unknown task, derived from its id as Marathon does it.
+    """Return the app id and the instance id for a task that Marathon has no record of.
 
-    The id of an app's task has the form `shop_db.UUID`. The task ids of pods, and of apps in earlier releases, begin
-    with the instance's id.
+    Both are derived from the task's id, which has one of two forms. An app's task id looks like `shop_db.UUID`. A pod's
+    task id begins with the instance's id, as in `shop_db.instance-UUID.container.1`. Earlier releases of mesosctl also
+    began an app's task id with the instance's id.
     """
     name, separator, rest = task_id.partition(_INSTANCE_SEPARATOR)
     if separator:
@@ -383,12 +392,15 @@ class Deployment(msgspec.Struct, frozen=True):
 
     @property
     def affected(self) -> tuple[str, ...]:
-        """Ids of the apps that it changes."""
+        """Ids of the apps that the deployment changes."""
         return tuple(dict.fromkeys(action.app for step in self.steps for action in step.actions))
 
 
 class ReadinessResult(msgspec.Struct, frozen=True):
-    """The state of one readiness check of one task. The response is kept only with `preserveLastResponse`."""
+    """The state of one readiness check of one task.
+
+    The HTTP response is kept only if the check sets `preserveLastResponse`.
+    """
 
     app: str
     name: str
@@ -439,28 +451,31 @@ class QueueItem(msgspec.Struct, frozen=True):
     delayed_until: float
     """The earliest time of the next launch, which is in the past if there is no delay."""
     processed: int
-    """Number of offers that it was compared with."""
+    """The number of offers that were examined for the app."""
     unused: int
-    """Number of those offers that were declined."""
+    """The number of examined offers that were declined."""
     last_unused_at: float | None
     last_used_at: float | None
     reject_launch_attempt: dict[str, tuple[int, int]]
-    """For each reason, in the order of checking: the number of offers declined for it, and of offers checked."""
+    """For each reason to decline, a pair: the offers declined for this reason, and the offers checked for it.
+
+    The reasons are in the order in which they are checked.
+    """
     reject_last_offers: dict[str, tuple[int, int]]
-    """The same for the last offer of each agent only."""
+    """Like `reject_launch_attempt`, but counting only the last offer of each agent."""
     last_unused_offers: tuple[UnusedOffer, ...]
 
 
 class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """An event in the history of an app or a pod.
 
-    If it was repeated, `count` and `first_at` cover all repetitions, while `at`, `message` and `task` describe the last
-    one.
+    Repetitions of an event share one entry. `count` and `first_at` then cover all repetitions, while `at`, `message`
+    and `task` describe the last repetition.
     """
 
     at: float
     kind: str
-    """An `EventKind`, or a kind that a later release has stored."""
+    """An `EventKind`. It is a plain string because a later release may have stored a kind that is unknown here."""
     message: str
     by: str | None
     """The user who caused the event, if there is one."""
@@ -478,11 +493,11 @@ class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The history of an app or a pod. Each list has the oldest entry first."""
 
     changes: tuple[HistoryEvent, ...] = ()
-    """Events of its definition and its deployments."""
+    """Events that concern the app's definition and its deployments."""
     incidents: tuple[HistoryEvent, ...] = ()
-    """Events of its instances."""
+    """Events that concern the app's instances."""
     ended: tuple[TaskPlace, ...] = ()
-    """Where its last few ended tasks ran, so that their logs can be found."""
+    """Where the app's most recently ended tasks ran, so that their logs can be found."""
 
 
 class Snapshot(msgspec.Struct, frozen=True):

@@ -1,9 +1,9 @@
 """Collects the *symptoms* of an app: signs that its current configuration does not work.
 
 There are four kinds: crashes, health checks that have not passed, instances that cannot be placed, and URLs that the
-ingress does not serve. Each symptom has a reason, a duration and often a suggested fix, and becomes part of the app's
-diagnosis. This module only measures. `find_release_failure` in the shared Marathon model decides when a symptom means
-that a deployment has failed.
+ingress (the load balancer) does not serve. Each symptom has a reason, a duration and often a suggested fix, and is
+shown in the app's status. This module only measures. `find_release_failure` in the shared Marathon model decides when a
+symptom has lasted so long that a deployment has failed.
 """
 
 from __future__ import annotations
@@ -38,14 +38,15 @@ _FIXES: dict[str, str] = {
 }
 """The suggested fix for each reason why a URL is not served."""
 _PUBLIC_NAME_ADVICE = "if it accepts only its public name, set that as the check's host"
+"""Advice for an app that rejects the check's request, because the Host header has an IP address."""
 _SLOW_START_ADVICE = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
 class Symptoms:
     """Measures the symptoms of apps.
 
-    `definition` returns the definition that an instance would run next. `ready` tells whether a deployment counts an
-    instance as ready.
+    `definition` returns the definition that an instance would run next. `ready` tells whether an instance has passed
+    the checks that a deployment waits for.
     """
 
     def __init__(
@@ -65,9 +66,9 @@ class Symptoms:
         self._ready = ready
         self._leading_since = clock.monotonic()
         self._standstills: dict[str, float] = {}
-        """A cache of each deployment's standstill: for how many seconds nothing in it has changed.
+        """A cache of how many seconds each deployment has made no progress, by the deployment's id.
 
-        The cache is valid for one second. It exists because a thousand apps of one deployment may ask.
+        The cache is valid for one second. Without it, each of a deployment's apps would examine all the other apps.
         """
         self._cached_in_second = 0
 
@@ -76,16 +77,18 @@ class Symptoms:
     ) -> tuple[Symptom, ...]:
         """Return the symptoms of the app's current configuration.
 
-        `diagnosis` supplies the app's crashes and the states of its URLs. `obstacle` is why its instances cannot be
-        placed, if they cannot. `turn` is its part in a deployment, and `connected` tells whether Marathon is connected
-        to a master.
+        `diagnosis` supplies the app's crashes and the states of its URLs. `obstacle` is the reason why instances cannot
+        be placed, or None. `connected` tells whether Marathon is connected to a master.
+
+        `turn` is set while a deployment includes this app. It holds that deployment and `waits_for`, the apps that must
+        be deployed before this app gets its turn.
         """
         if turn and turn.waits_for:
-            # The deployment has not reached this app, so its instances are still the old ones.
+            # The deployment has not reached this app, so its instances still run the old configuration.
             return ()
 
         symptoms: list[Symptom] = []
-        # Crashes count only if they are those of the current configuration.
+        # Crashes of an older configuration do not count.
         if diagnosis.failing and diagnosis.failing.current:
             symptoms.append(_make_crash_symptom(diagnosis.failing))
         if not connected:
@@ -107,10 +110,10 @@ class Symptoms:
         return tuple(symptoms)
 
     def _measure_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
-        """Yield a symptom if a running instance is not healthy yet, or no longer.
+        """Yield a symptom if a running instance has not passed its health checks yet, or is failing them.
 
-        The symptom describes the instance that has been in that state the longest, and says how long the app may take
-        to start. `app.checked` tells whether the app has health checks.
+        The symptom describes the instance that has gone longest without being healthy. It also says how long the app
+        may take to start.
         """
         not_healthy = [instance for instance in running if app.checked and not self._health.healthy(instance)]
         if not not_healthy:
@@ -118,9 +121,9 @@ class Symptoms:
 
         instance = max(not_healthy, key=self._measure_time_not_healthy)
         assert instance.agent
-        # Do not count the time before this Marathon began to lead, because it has no results from then. Nor count the
-        # time before the deployment, whose version is the time at which it began.
+        # Do not count the time before this Marathon began to lead, because it has no results from that time.
         lasted = min(self._measure_time_not_healthy(instance), self._clock.monotonic() - self._leading_since)
+        # Do not count the time before the deployment began either. A deployment's version is its start time.
         if turn:
             lasted = min(lasted, self._clock.now() - parse_version(turn.deployment.version))
 
@@ -133,8 +136,10 @@ class Symptoms:
         checks = _list_health_checks(app)
         start_seconds = max(map(_compute_start_allowance, checks))
         if not has_failed:
-            # The time that a program takes to open its port is allowed too, up to the grace period. So one that has not
-            # opened its port yet, and is probably still starting, gets its whole grace period.
+            # So far, `start_seconds` ignores a grace period that is only the default. Extend it to the time that the
+            # program took to open its port, but not beyond the grace period. `seconds_starting` is infinite while the
+            # port is closed. So a program that is probably still starting gets the whole grace period, even the
+            # default.
             grace = max(check.gracePeriodSeconds for check in checks)
             start_seconds = max(start_seconds, min(grace, self._ports.seconds_starting(instance)))
 
@@ -151,7 +156,11 @@ class Symptoms:
         )
 
     def _measure_time_not_healthy(self, instance: Instance) -> float:
-        """Return the seconds since the instance began to run or, if it was healthy once, began to fail its checks."""
+        """Return for how many seconds the instance has not been healthy.
+
+        If it was healthy once, the time counts from when its checks began to fail. Otherwise it counts from the start
+        of the instance.
+        """
         now = self._clock.now()
         seconds_failing: list[float] = []
         for check, result in zip(instance.app.healthChecks, self._health.results(instance), strict=True):
@@ -173,19 +182,19 @@ class Symptoms:
             yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_round_seconds(lasted), fix=fix)
 
     def _measure_standstill(self, app_id: str) -> float:
-        """Return for how long none of the app's instances has changed, or 0 while one is starting or stopping.
+        """Return for how many seconds none of the app's instances has changed, or 0 while any is starting or stopping.
 
-        A stopping instance may make room, and a starting one may allow the deployment to go on.
+        A stopping instance may free resources, and a starting instance may allow the deployment to continue.
         """
         if any(map(self._is_in_transition, self._instances.list_by_app(app_id))):
             return 0.0
         return self._instances.seconds_unchanged(app_id)
 
     def _is_in_transition(self, instance: Instance) -> bool:
-        """Return whether the instance is starting, stopping, waiting to become ready, or briefly kept stopped."""
+        """Return whether the instance is starting, stopping, waiting to become ready, or paused for a limited time."""
         if instance.hold and instance.hold.seconds is not None:
-            # The instance is stopped while a client copies its volumes. This hold ends by itself once the client is
-            # gone.
+            # A "hold" keeps the instance stopped while a command such as a backup copies its volumes. This hold has a
+            # time limit (`seconds`), so it ends by itself if that command dies.
             return True
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _TRANSIENT_CONDITIONS
@@ -207,7 +216,7 @@ class Symptoms:
     def _make_unserved_symptom(self, app: RunSpec, url: AppUrl, running: Sequence[Instance]) -> Symptom:
         """Return the symptom for a URL that is not served although instances are running.
 
-        If the ingress cannot connect to the tasks, the symptom points to the oldest of them.
+        If the ingress cannot connect to the tasks, the symptom names the oldest task.
         """
         oldest = min(running, key=lambda instance: instance.since)
         assert oldest.agent
@@ -229,7 +238,10 @@ class Symptoms:
 
 
 def find_unserved_url(urls: Sequence[AppUrl]) -> AppUrl | None:
-    """Return the first required URL that is not served, for a reason other than the app having no ready task."""
+    """Return the first URL that the app requires but that is not served, or None.
+
+    A URL is skipped if the only reason is that the app has no ready task.
+    """
     for url in urls:
         if url.required and url.state == UrlState.NOT_SERVED and url.reason != UrlReason.NO_TASKS:
             return url
@@ -280,7 +292,9 @@ def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> st
 
 
 def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:
-    """Return whether this is an HTTP check without a `host`, which therefore sends an address as its host name."""
+    """Return whether this is an HTTP check without a `host`. Such a check sends the task's address as its Host
+    header.
+    """
     return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
 
 
@@ -295,6 +309,7 @@ def _compute_start_allowance(check: AppHealthCheck | PodHealthCheck) -> float:
 
     The default grace period of five minutes says nothing about the app, so it does not count.
     """
+    # Only checks that an agent runs have an initial delay.
     is_delayed = isinstance(check, PodHealthCheck) or is_run_by_agent(check)
     delay = check.delaySeconds if is_delayed else 0
     grace = 0 if check.gracePeriodSeconds == _DEFAULT_GRACE else check.gracePeriodSeconds

@@ -66,7 +66,7 @@ _DOCKER_NETWORKS = {
     "container": DockerInfo.Network.USER,
 }
 _FIRST_FREE_PORT = 10000
-"""Where the numbering begins for ports that may have any number inside their container."""
+"""The first number tried for a port that has neither a host port nor a fixed container port."""
 _MAX_LABEL_LENGTH = 512
 """Labels whose name or value has more characters than this are left out of the environment."""
 _Variable = Environment.Variable
@@ -89,10 +89,10 @@ def make_task_info(
     secrets: SecretValues = NO_SECRETS,
     container_hostname: str | None = None,
 ) -> TaskInfo:
-    """Return the task that runs this app on the agent, resources and ports of `match`, the chosen part of an offer.
+    """Return the task that runs this app. `match` has the agent, resources and ports that were chosen from an offer.
 
     `secrets` has the decrypted values of the app's secrets. If the app has a custom executor, the command and the
-    container go to that executor instead of the task.
+    container are set on that executor instead of the task.
     """
     plain_variables = make_task_variables(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = make_environment({**plain_variables, **app.env}, secrets)
@@ -125,10 +125,13 @@ def make_task_info(
 
 
 def _choose_user(app: App, account: str | None) -> str | None:
-    """Return the user that the task runs as, or None to leave that to Mesos or to the image.
+    """Return the Unix user that the task runs as, or None to leave the choice to Mesos or to the image.
 
-    `account` is the account on the host that the app uses by default. Marathon marks a Docker app as *never root* if a
-    user who is not an admin has given it a volume or a `user`.
+    `account` is the host's default user for this app.
+
+    Root in a Docker container can use a volume to become root on the host. So Marathon marks a Docker app as *never
+    root* if a non-admin has given it a volume or a `user`. Such an app gets an unprivileged user, whatever its
+    definition says.
     """
     if app.is_never_root:
         return NOBODY if account in (None, "root") else account
@@ -137,11 +140,11 @@ def _choose_user(app: App, account: str | None) -> str | None:
 
 
 def _make_confinement_parameters(app: App, account: str | None) -> tuple[Parameter, ...]:
-    """Return the Docker parameters that keep a task from becoming root, if the app must never be root.
+    """Return the Docker parameters that keep a task from becoming root, if the app is marked as never root.
 
-    If the app's `user` is the user that was chosen on the host, it is enough to forbid gaining privileges. Otherwise a
-    label also tells the agent which user the app would prefer. The agent inspects the image, and switches to that user
-    if that is safe.
+    The parameters always forbid gaining privileges. If the app asks for a different user than `_choose_user` returns,
+    they also include a label with the app's preferred user. The agent then inspects the image, and switches to the
+    preferred user if that is safe.
     """
     if not app.is_never_root:
         return ()
@@ -152,7 +155,7 @@ def _make_confinement_parameters(app: App, account: str | None) -> tuple[Paramet
 
 
 def make_limits(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
-    """Return an app's `resourceLimits` in Mesos' form, in which "unlimited" is infinity."""
+    """Return an app's `resourceLimits` in Mesos' form. The value "unlimited" becomes infinity."""
     amounts = {"cpus": limits.cpus, "mem": limits.mem} if limits else {}
     return {
         name: Value.Scalar(math.inf if amount == "unlimited" else amount)
@@ -189,9 +192,9 @@ def make_secret_volume(path: str, secret: Secret) -> Volume:
 
 
 def _make_command(app: App, variables: Environment, user: str | None) -> CommandInfo:
-    """Return the task's command: `cmd` for a shell, or else `args`.
+    """Return the task's command: the app's `cmd`, which a shell runs, or else its `args`.
 
-    Without an image, the first of `args` is the program. With one, `args` go to the image's entrypoint.
+    Without an image, the first of `args` is the program. With an image, `args` are passed to the image's entrypoint.
     """
     with_image = app.container is not None and (app.container.docker or app.container.appc)
     arguments = app.args
@@ -226,7 +229,8 @@ def _make_custom_executor(
     executor: str, app: App, task_id: str, command: CommandInfo, container: ContainerInfo | None
 ) -> ExecutorInfo:
     """Return a custom executor: a program that is started with the app's command as its arguments."""
-    # A user other than root cannot chmod a program that is installed on the host.
+    # Only root may chmod a program that is installed on the host. For other users, skip the chmod if the program is
+    # executable already.
     unless_installed = f"[ -x '{executor}' ] || " if command.user else ""
     line = f"{unless_installed}chmod ug+rx '{executor}' && exec '{executor}' {app.cmd or ' '.join(app.args)}"
     return ExecutorInfo(
@@ -239,9 +243,9 @@ def _make_custom_executor(
 def _make_container_info(
     app: App, ports: Sequence[int | None], secrets: SecretValues, confinement: Sequence[Parameter]
 ) -> ContainerInfo | None:
-    """Return the task's container, for Docker or for the Mesos containerizer, or None if it needs none.
+    """Return the task's container, for Docker or for the Mesos containerizer, or None if the task needs no container.
 
-    `confinement` are additional Docker parameters.
+    `confinement` has additional Docker parameters that keep the task from becoming root.
     """
     networks = tuple(
         NetworkInfo(
@@ -347,7 +351,7 @@ def _make_volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterat
 
 
 def _make_discovery_info(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
-    """Return the app's ports for service discovery: for each, its host port, or else its container port."""
+    """Return the app's ports for service discovery. Each is listed with its host port, or else its container port."""
     discovered = []
     for definition, host_port in zip(app.ports, ports, strict=True):
         container_port = definition.port if isinstance(definition, PortDefinition) else definition.containerPort
@@ -377,9 +381,10 @@ def make_labels(labels: dict[str, str]) -> Labels | None:
 def make_task_variables(
     app: App, task_id: str, host: str, ports: Sequence[int | None], prefix: str = ""
 ) -> dict[str, str]:
-    """Return a task's environment variables, except those that hold secrets.
+    """Return a task's environment variables, except for variables that hold secrets.
 
-    The app's own variables override Marathon's. `prefix` is put before the names of the variables about ports.
+    The app's own variables override Marathon's. `prefix` is put before the names of the port variables, such as
+    `PORT0`.
     """
     return {
         **_make_app_variables(app),
@@ -417,7 +422,7 @@ def make_label_variables(labels: Mapping[str, str]) -> dict[str, str]:
 def _make_port_variables(app: App, ports: Sequence[int | None], prefix: str) -> dict[str, str]:
     """Return the variables `PORT0`, `PORT1` and so on, `PORT_<number>`, `PORT_<NAME>`, `PORT` and `PORTS`.
 
-    Each port's value is its host port or, if it has none, its port inside the container.
+    The value for a port is its host port. A port without a host port gets its number inside the container.
     """
     variables: dict[str, str] = {}
     assigned = [port for port in ports if port is not None]
@@ -453,13 +458,14 @@ def is_run_by_agent(check: AppHealthCheck) -> bool:
 def make_check_labels(host: str | None) -> dict[str, str]:
     """Return the labels that configure a task's health check on its agent.
 
-    They ask for failures during the grace period to be reported too. `host` is the host name that an HTTP check sends.
+    One label asks the agent to report failures even during the grace period. Another label passes on `host`, the Host
+    header of an HTTP check.
     """
     return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
 
 
 def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _MesosHealthCheck:
-    """Translate one of the app's health checks into the one that its agent runs."""
+    """Translate one of the app's health checks into a Mesos health check, which the agent runs."""
     kind = _AGENT_CHECK_TYPES[check.protocol]
     port = _find_check_port(app, check, ports)
     protocol = NetworkInfo.Protocol[check.ipProtocol]
@@ -485,9 +491,10 @@ def _make_agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[in
 
 
 def _make_agent_check(app: App, ports: Sequence[int | None]) -> _MesosCheck | None:
-    """Translate the app's `check`, if it has one.
+    """Translate the app's `check` field into Mesos' form, or return None if the app has no `check`.
 
-    Unlike a health check, it never gets the task killed. The agent only adds its result to every status update.
+    Unlike a health check, a failing `check` never gets the task killed. The agent only adds the result to every status
+    update.
     """
     check = app.check
     if check is None:

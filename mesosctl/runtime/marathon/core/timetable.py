@@ -1,13 +1,13 @@
 """Decides when a scheduled job is due, even if the system's clock jumps forwards or backwards.
 
-A *planned time* is a moment at which the job's cron schedule calls for a run. It is *spent* once it has had its turn:
-it started a run, or was skipped because the previous run was still active. `job_runner.py` calls these pure functions,
-which rely on two fields of the job's state:
+A *planned time* is a moment at which the job's cron schedule calls for a run. A planned time is *spent* once it has
+started a run, or was skipped because the previous run was still active. `job_runner.py` calls these pure functions.
+They rely on two fields of the job's state:
 
-- `planned_until` is the time up to which the schedule has been processed. It follows the clock backwards too, so that a
-  clock that was a year ahead does not silence a job for a year.
-- `spent` is a list of intervals, each as its first and last time, that contain all spent times. Nothing is ever removed
-  from them, so no planned time starts a second run after the clock was set back.
+- `planned_until` is the time up to which the schedule has been processed. When the clock is set back, this field is set
+  back too. Otherwise a clock that was briefly a year ahead would stop the job for a year.
+- `spent` is a list of intervals `(first, last)` that together contain all spent times. A time is never removed from
+  these intervals, so no planned time starts a second run after the clock was set back.
 """
 
 from __future__ import annotations
@@ -36,14 +36,15 @@ def find_next_time(schedule: JobSchedule, state: JobState) -> float:
 
 
 def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[JobState, float | None]:
-    """Advance the schedule to `now`, and return the new state and the planned time to start a run for, or None.
+    """Advance the schedule to `now`. Return the new state, and the planned time to start a run for, or None.
 
-    Only the latest due time can get a run, and only within its starting deadline and if the concurrency policy allows.
-    All other due times are recorded as missed.
+    Several planned times may be due, but only the latest can get a run. It gets the run if its starting deadline has
+    not passed and the concurrency policy allows it. All other due times are recorded as missed.
     """
     newest_first = cron.times_until(schedule, now)
     passed = takewhile(lambda at: at > state.planned_until, newest_first)
-    # The next planned time is always a candidate, even if the limit cuts off the oldest of the times that have passed.
+    # Only the newest `_MAX_COUNTED_TIMES` of the passed times are examined. The next planned time is the oldest and
+    # could be cut off, so it is added explicitly.
     candidates = {*islice(passed, _MAX_COUNTED_TIMES), find_next_time(schedule, state)}
     due = sorted(at for at in candidates if at <= now and not any(first <= at <= last for first, last in state.spent))
 
@@ -65,17 +66,17 @@ def take_due_time(schedule: JobSchedule, state: JobState, now: float) -> tuple[J
 
 
 def with_missed(state: JobState, planned_at: float, reason: str, count: int = 1) -> JobState:
-    """Return the state with a record of `count` missed times, of which `planned_at` is the last."""
+    """Return the state with a record of `count` missed times. `planned_at` is the last of these times."""
     missed = (MissedRuns(planned_at, count, reason), *state.missed)[:_MAX_MISSED_RECORDS]
     return replace(state, missed=missed, missed_count=state.missed_count + count)
 
 
 def _add_spent_time(intervals: tuple[tuple[float, float], ...], at: float) -> tuple[tuple[float, float], ...]:
-    """Return the spent intervals with one more, which consists only of the time `at`.
+    """Return the spent intervals plus a new interval that consists only of the time `at`.
 
-    If there are then too many, the two closest intervals are merged, and the times between them count as spent too. A
-    clock that was far ahead leaves a large gap between two intervals. That gap is merged last, because the planned
-    times in it are still to come.
+    If there are then too many intervals, the two closest are merged, and the times between them count as spent too. The
+    closest are chosen because a clock that was far ahead leaves one large gap. The planned times in that gap are still
+    to come, and must not become spent.
     """
     ordered = sorted([*intervals, (at, at)])
     if len(ordered) > _MAX_SPENT_INTERVALS:
