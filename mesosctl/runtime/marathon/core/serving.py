@@ -67,8 +67,8 @@ class _Finding(NamedTuple):
 class _Port(NamedTuple):
     """Everything about one port of an app that is needed to judge its URLs."""
 
-    owned: AppRoutes
-    """All routes of the port's app, and the host names and service ports that it has lost to other apps."""
+    app_routes: AppRoutes
+    """All routes of the port's app, and the host names and service ports that the app has lost to other apps."""
     requested: IngressRoute
     """The port's route, as the app's labels ask for it."""
     live: LiveRoute
@@ -214,30 +214,30 @@ class Serving:
         A URL is marked as `required` if the app's labels ask for it, the app should have instances, and this ingress is
         responsible for the route. An app counts as not served while a required URL is not served.
         """
-        route, facts = port.requested, self.facts() or IngressFacts()
-        is_asked_for = _is_asked_for(port.owned, route)
+        route, settings = port.requested, self.facts() or IngressFacts()
+        is_asked_for = _is_asked_for(port.app_routes, route)
         template = AppUrl(
             url="",
             port_index=route.index,
             state=UrlState.UNKNOWN,
-            public=facts.is_public(route),
-            required=is_asked_for and port.owned.app.instances > 0 and facts.serves(route),
+            public=settings.is_public(route),
+            required=is_asked_for and port.app_routes.app.instances > 0 and settings.serves(route),
         )
 
         for name in route.hosts:
-            url = next(facts.urls(_replace(route, hosts=(name,))))
+            url = next(settings.urls(_replace(route, hosts=(name,))))
             finding = self._judge_on_hosts(port, hosts, name)
             yield _apply_finding(_replace(template, url=url, host_name=name), finding)
 
-        template = _replace(template, public=facts.has_public_port(port.live.route))
+        template = _replace(template, public=settings.has_public_port(port.live.route))
         # If the port has a host name, its service port is optional, unless a label sets the service port explicitly.
-        if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.owned.app.labels:
+        if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.app_routes.app.labels:
             template = _replace(template, required=False)
             is_asked_for = False
 
-        reported = [host for host in hosts if host in self._received] if route.port else []
-        if reported and facts.serves(route) and route not in port.owned.exposure.refused:
-            for host in reported:
+        reporting_hosts = [host for host in hosts if host in self._received] if route.port else []
+        if reporting_hosts and settings.serves(route) and route not in port.app_routes.exposure.refused:
+            for host in reporting_hosts:
                 url = _format_service_url(route, self._received[host].report)
                 yield _apply_finding(_replace(template, url=url), self._judge_on_hosts(port, [host], name=None))
         elif is_asked_for and not route.hosts:
@@ -316,17 +316,17 @@ class Serving:
         return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, f"the ingress on {host} does not report", (host,))
 
 
-def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
+def _find_definition_problem(port: _Port, name: str | None, settings: IngressFacts | None) -> _Finding | None:
     """Return why no ingress host can serve a URL, or None if the app's labels and the ingress's settings allow it.
 
     `name` is the URL's host name, or None for the service port.
     """
-    app_routes, route = port.owned, port.requested
+    app_routes, route = port.app_routes, port.requested
 
-    if facts and not facts.serves(route):
+    if settings and not settings.serves(route):
         # The route's `HAPROXY_GROUP` selects another load balancer.
         reason = UrlReason.OTHER_GROUP
-        message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
+        message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(settings.groups))}"
     elif route in app_routes.exposure.refused:
         # The app has an invalid label for this port.
         problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
@@ -336,8 +336,8 @@ def _find_definition_problem(port: _Port, name: str | None, facts: IngressFacts 
         reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
     elif name is None and route.port is None:
         reason, message = UrlReason.BAD_LABEL, f"the port with the index {route.index} has no host name or service port"
-    elif name is None and route.port and facts and not facts.allows(route.port):
-        ranges = ", ".join(str(first) if first == last else f"{first}-{last}" for first, last in facts.service_ports)
+    elif name is None and route.port and settings and not settings.allows(route.port):
+        ranges = ", ".join(str(first) if first == last else f"{first}-{last}" for first, last in settings.service_ports)
         reason = UrlReason.PORT_NOT_ALLOWED
         message = f"port {route.port} is not in ingress.service_ports ({ranges or 'none'})"
     else:

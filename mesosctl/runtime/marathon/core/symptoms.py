@@ -115,7 +115,8 @@ class Symptoms:
         The symptom describes the instance that has gone longest without being healthy. It also says how long the app
         may take to start.
         """
-        not_healthy = [instance for instance in running if app.checked and not self._health.healthy(instance)]
+        has_health_checks = app.checked
+        not_healthy = [instance for instance in running if has_health_checks and not self._health.healthy(instance)]
         if not not_healthy:
             return
 
