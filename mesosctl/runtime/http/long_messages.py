@@ -1,8 +1,8 @@
 """Encodes large responses of Mesos' operator API as JSON or protobuf, without blocking the event loop.
 
-A handler builds its response message with `make_lazy_list` in place of each long list. `message_parts` then computes
-and encodes the entries of those lists a few at a time, and lets other requests run in between. The module `pieces` has
-the mechanism, which the older JSON endpoints use as well.
+A handler builds its response message with `make_lazy_list` in place of each long list. `encode_message_in_parts` then
+computes and encodes the entries of those lists a few at a time, and lets other requests run in between. Its result has
+the type `Parts`, a sequence of byte strings. The mechanism is in the module `pieces`.
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ async def prepare_codec(message: type[WireMessage], media: MediaType) -> None:
 
 
 def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
-    """Return a list of `view(item)` for each item, whose entries are computed only when the message is encoded.
+    """Return a lazy list of `view(item)` for each item. The entries are computed only when the message is encoded.
 
-    The result is really a `Later`, the lazy list of the module `pieces`. It is typed as a tuple so that it fits into a
-    message, which must then be encoded with `message_parts`.
+    The result is really a `LazyList`, but is typed as a tuple so that it fits into a message. Such a message can only
+    be encoded with `encode_message_in_parts`.
     """
     later = Later(view, items)
     return cast("tuple[M, ...]", later) if len(later) else ()
@@ -48,8 +48,8 @@ async def message_parts(message: WireMessage, media: MediaType) -> Parts:
 async def _encode_protobuf(message: WireMessage) -> Parts:
     """Encode a message as protobuf, in parts.
 
-    The ordinary fields are encoded together and come first. Those that contain a lazy list follow, which is allowed
-    because protobuf accepts fields in any order.
+    The ordinary fields are encoded together and come first. The fields that contain a lazy list follow. This is
+    allowed, because protobuf accepts fields in any order.
     """
     await prepare_codec(type(message), MediaType.PROTOBUF)
 

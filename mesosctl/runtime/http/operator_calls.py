@@ -1,11 +1,11 @@
 """The parts of Mesos' operator API (`/api/v1`) that masters and agents share.
 
 A client posts a `Call` message, and gets either a `Response` message or only an HTTP status. This module validates,
-audits and authorizes a call, and encodes its response. `common_functions` implements the calls that both servers have:
-health, flags, version, metrics, logging and files.
+audits and authorizes a call, and encodes its response. `make_common_handlers` implements the calls that both servers
+have: health, flags, version, metrics, logging and files.
 
-A call's arguments are in the field that is named after its type: `read_file` for READ_FILE. A "permit" holds the
-caller's permissions, and a `Refusal` becomes an HTTP error response.
+A call's arguments are in a field named after the call's type: `read_file` for READ_FILE. A `Permit` holds the caller's
+permissions, and a `Refusal` becomes an HTTP error response.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ from mesosctl.runtime.rights import READING_CALLS
 from mesosctl.runtime.version import describe_version
 
 _LARGE_CALLS = frozenset({"GET_STATE", "GET_TASKS", "GET_EXECUTORS", "GET_FRAMEWORKS", "GET_AGENTS"})
-"""The calls without parameters whose responses grow with the cluster."""
+"""The calls whose responses grow with the cluster. They have no parameters, so clients can share a response."""
 
 _AUDITED_FIELDS = frozenset({"id", "role", "hostname", "path"})
 """The fields of a call's arguments that are mentioned in the audit log."""
@@ -79,7 +79,7 @@ def describe_call_target(arguments: object) -> str:
 def _find_identifiers(part: object) -> Iterator[str]:
     """Yield the ids, roles, hosts and paths in a message, at any depth.
 
-    The id of a nested container includes those of its parents.
+    The id of a nested container is written as `parent.child`.
     """
     if isinstance(part, ContainerID):
         yield ".".join([*_find_identifiers(part.parent), part.value])
@@ -106,14 +106,14 @@ async def respond_to_call(
     kind: WireEnum,
     shared: SharedResponses,
 ) -> web.Response:
-    """Carry out a call by calling `answer`, and return the result as an HTTP response.
+    """Carry out a call by calling `handle_call`, and return the result as an HTTP response.
 
-    Secrets that the caller may not see are removed. `answer` may return an awaitable. For the calls with large
-    responses, concurrent clients that ask for the same thing share one result through `shared`.
+    `handle_call` may return an awaitable. Secrets that the caller may not see are removed from the result. If the
+    response is large, concurrent clients that make the same call share one result through `shared`.
     """
     permit = permit_of(request)
     if kind in _LARGE_CALLS:
-        # `viewer` is equal for callers who may see the same things.
+        # Only callers who may see the same things can share a response. Such callers have equal `permit.viewer`.
         key = kind, media, permit.viewer
         parts = await shared.parts(
             key, lambda: redact_for_caller(permit, answer()), partial(message_parts, media=media)
@@ -206,5 +206,5 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
         list_files,
         read_file,
     )
-    # The name of each function is that of its call type, in lower case.
+    # Each function is named after its call type: `get_health` handles GET_HEALTH.
     return {call_type[function.__name__.upper()]: function for function in functions}

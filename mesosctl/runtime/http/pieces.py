@@ -1,13 +1,14 @@
 """Builds large JSON responses a piece at a time, so that the server can handle other requests in between.
 
-A "view" is a function that turns an object of the server, such as a task, into the data for a response. In place of
-each long list, a handler puts a `Later`, which is a lazy list. A `Later` copies the list of items at once, but applies
-the view to an item only when that item is encoded. So every item appears exactly once, in the state that it has at the
-moment of encoding.
+In place of each long list, a handler puts a `LazyList(view, items)` into its response. `view` is a function that turns
+one item, such as a task, into the data to send. A `LazyList` copies the list of items at once, but calls `view` only
+when the item is encoded. So every item appears exactly once, in the state that it has at the moment of encoding.
 
-A "piece" is as much of this work as fits into `PIECE_SECONDS`, a few milliseconds. All large responses take turns at
-doing one piece. `Parts` is a response's body as a sequence of byte strings. `SharedResponses` lets clients that ask for
-the same response share the work.
+`json_parts` encodes such a response. It works for a few milliseconds, which is called a "piece" of the work, and then
+lets the event loop run. If several large responses are being built, they take turns at doing one piece. The result has
+the type `Parts`, which is simply the body as a sequence of byte strings.
+
+`SharedResponses` lets clients that ask for the same response share the work.
 """
 
 from __future__ import annotations
@@ -30,9 +31,11 @@ T = TypeVar("T")
 R = TypeVar("R")
 
 PIECE_SECONDS = TURN_SECONDS
+"""How long the work on a large response may block the event loop at a time."""
 _ENTRIES_PER_BATCH = 10
-"""How many entries of a `Later` are encoded together."""
+"""How many entries of a `LazyList` are passed to the encoder in one call."""
 _MAX_EAGER_ITEMS = 25
+"""The longest list that `make_lazy_if_long` computes at once."""
 _GAP = b"\0"
 """The placeholder in JSON text for a list that is not encoded yet. JSON itself never contains this byte."""
 _turn_locks: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
@@ -43,13 +46,13 @@ All large responses share it, so another request waits for at most one piece, ho
 
 
 class Listed(Protocol):
-    """A function that makes the list of `view(item)` for each item: either `map_at_once` or `Later`."""
+    """A function that makes the list of `view(item)` for each item: either `map_at_once` or the class `LazyList`."""
 
     def __call__(self, view: Callable[[Any], object], items: Iterable[Any]) -> object: ...
 
 
 def map_at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:
-    """Return the list of `view(item)` for each item. This is the eager counterpart of `Later`."""
+    """Return the list of `view(item)` for each item. This is the eager counterpart of `LazyList`."""
     return [view(item) for item in items]
 
 
@@ -59,7 +62,10 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
 
 
 async def run_in_turn(act: Callable[[], R]) -> R:
-    """Wait until no other large response is working on a piece, let other tasks run, and then return `act()`."""
+    """Do one piece of work, and return the result of `work()`.
+
+    It first waits until no other large response is working on a piece, and lets the event loop run other tasks.
+    """
     async with _turn_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
         with pause_garbage_collection():
@@ -67,12 +73,12 @@ async def run_in_turn(act: Callable[[], R]) -> R:
 
 
 async def map_in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
-    """Return the list of `act(item)` for each item, computed in pieces. The items must not change meanwhile."""
+    """Return the list of `function(item)` for each item, computed in pieces. The items must not change meanwhile."""
     return [result async for piece in _consume_in_pieces(map(act, items)) for result in piece]
 
 
 async def _consume_in_pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
-    """Consume a lazy iterable, and yield its items in lists. Each list has the items computed in one piece."""
+    """Consume an iterable that computes its items lazily. For each piece of work, yield the list of items computed."""
     remaining = iter(steps)
     ended = False
 
@@ -106,26 +112,27 @@ class Later(Generic[T]):
         return Later(lambda item: change(self._view(item)), self._items)
 
     def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
-        """Compute the entries a few at a time, and yield the result of `write` for each batch."""
+        """Compute the entries a few at a time, and yield the result of `encode` for each such batch."""
         return (write(map_at_once(self._view, batch)) for batch in batches(self._items, _ENTRIES_PER_BATCH))
 
     async def encode_in_pieces(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
-        """Encode all entries with `write`, letting other tasks run in between, and return the bytes of each piece."""
+        """Encode all entries with `encode`, letting other tasks run in between, and return the bytes of each piece."""
         if not self._items:
             return []
         return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(write))]
 
 
 def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
-    """Return a `Later` for many items, and a plain list for few.
+    """Return a `LazyList` for many items, and a plain list for few.
 
-    This suits lists that are usually short, so that most responses need not wait for a turn.
+    This suits lists that are usually short. A response without any `LazyList` is encoded at once, and need not wait for
+    other large responses.
     """
     return Later(view, items) if len(items) > _MAX_EAGER_ITEMS else map_at_once(view, items)
 
 
 async def json_parts(value: object) -> Parts:
-    """Encode `value` as JSON, in parts. Any list in it may be a `Later`, even inside the entries of another."""
+    """Encode `value` as JSON. Any list in it may be a `LazyList`, even inside the entries of another `LazyList`."""
     with pause_garbage_collection():
         text, lists = _encode_with_gaps(value)
     if not lists:
@@ -134,7 +141,7 @@ async def json_parts(value: object) -> Parts:
 
 
 def _encode_with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
-    """Return the JSON of `value` with a placeholder for each `Later`, and those lazy lists in the same order."""
+    """Return the JSON of `value` with a placeholder for each `LazyList`, and those lazy lists in the same order."""
     lists: list[Later[Any]] = []
 
     def leave_out(unknown: object) -> msgspec.Raw:
@@ -164,24 +171,29 @@ def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
 class SharedResponses:
     """Lets clients that ask for the same large response share the work of building it.
 
-    Clients that ask while a response is being built do not get that response, because its data may be older than their
-    request. They all wait for the next response, which is built afterwards.
+    A client that asks while a response is being built does not get that response, because the data may be older than
+    the request. All such clients wait for the next response, which is built afterwards.
     """
 
     def __init__(self) -> None:
         self._running: dict[Hashable, asyncio.Task[Parts]] = {}
         """The task that is building a response, by key."""
         self._next: dict[Hashable, asyncio.Task[Parts]] = {}
-        """The task that will build the next response and has not read the server's state yet, by key. New clients wait
-        for this task.
+        """The task that will build the next response, by key.
+
+        This task has not read the server's state yet, so new clients can wait for it.
         """
 
     async def answer(self, key: Hashable, view: Callable[[], object]) -> Encoded:
-        """Return the JSON of the result of `view`, which may be awaitable. Equal requests have the same `key`."""
+        """Return the result of `build()` as JSON. See `get_encoded` for the arguments."""
         return Encoded(await self.parts(key, view, json_parts))
 
     async def parts(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
-        """Return the result of `view`, encoded by `write`. Requests with the same `key` may share one result."""
+        """Return the result of `build()`, encoded by `encode`.
+
+        `build` reads the server's state and returns the content of the whole response. It may be an async function.
+        Requests with the same `key` must ask for the same thing, because they may share one result.
+        """
         task = self._next.get(key)
         if task is None:
             task = self._next[key] = asyncio.create_task(self._build_response(key, view, write))
@@ -191,7 +203,7 @@ class SharedResponses:
     async def _build_response(
         self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]
     ) -> Parts:
-        """Wait until the previous response for `key` is complete, and then build the next one."""
+        """Wait until the previous response for `key` is complete, and then build the next response."""
         if previous := self._running.get(key):
             await asyncio.wait([previous])
         self._running[key] = self._next[key]
@@ -202,6 +214,6 @@ class SharedResponses:
             del self._running[key]
 
     def _start_view(self, key: Hashable, view: Callable[[], R]) -> R:
-        """Call `view`. From now on, new requests for `key` wait for another response."""
+        """Call `build`. From now on, new requests for `key` wait for a later response."""
         del self._next[key]
         return view()

@@ -3,8 +3,9 @@
 On a TLS port, the first byte of each connection shows whether the client starts a handshake. That byte is only peeked
 at, so the protocol that serves the connection still reads it.
 
-The port accepts connections itself, instead of leaving that to asyncio. The number of unauthenticated connections is
-limited (by `Connections`), and a connection must be counted before its handshake takes up memory.
+The port accepts connections itself, because asyncio would start the TLS handshake at once. A handshake takes up memory,
+so the connection must first be counted against the limit on unauthenticated connections. `Connections` enforces that
+limit.
 """
 
 from __future__ import annotations
@@ -59,8 +60,8 @@ class ListeningPort(web.BaseSite):
     ) -> None:
         """Prepare the port, which `start` then opens.
 
-        `protocol` creates the object that serves a connection. If `tls` is given, clients must use it, except those for
-        which `may_be_plain` returns True.
+        `protocol` creates the object that serves a connection. If `tls` is given, a client must use TLS unless
+        `may_be_plain` returns True for its connection.
         """
         super().__init__(runner, ssl_context=tls, backlog=BACKLOG)
         self._protocol = protocol
@@ -78,7 +79,7 @@ class ListeningPort(web.BaseSite):
     async def start(self) -> None:
         """Start listening. Raises OSError if the port is not available."""
         await super().start()
-        # This server only binds the port. Connections are accepted by `_accept_connections`.
+        # The asyncio server only binds the port. Connections are accepted by `_accept_connections`.
         self._server = await self._loop.create_server(self._protocol, *self._address, start_serving=False)
         for bound in self._server.sockets:
             listener = bound.dup()
@@ -87,7 +88,7 @@ class ListeningPort(web.BaseSite):
             accepting.add_done_callback(partial(_close_listener, listener))
 
     async def stop(self) -> None:
-        """Stop accepting connections. Those that are already being served stay open."""
+        """Stop accepting connections. Connections that are already being served stay open."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -99,7 +100,7 @@ class ListeningPort(web.BaseSite):
         return task
 
     async def _accept_connections(self, listener: socket.socket) -> None:
-        """Accept connections forever, pausing while there is no room for another unauthenticated one."""
+        """Accept connections forever. Pause whenever the limit on unauthenticated connections is reached."""
         while True:
             await self._wait_until_readable(listener)
             for _ in range(_ACCEPTS_PER_TURN):
@@ -122,8 +123,8 @@ class ListeningPort(web.BaseSite):
     async def _hand_over_connection(self, connection: socket.socket) -> None:
         """Hand an accepted connection to the HTTP server, with or without TLS.
 
-        A client that speaks plain HTTP to a TLS port without permission may get a hint to use HTTPS, and is then
-        disconnected.
+        If a client speaks plain HTTP to a TLS port and is not allowed to, it is disconnected. It first gets a hint to
+        use HTTPS if it seems to be a person's browser or tool.
         """
         tls = self._ssl_context
         try:

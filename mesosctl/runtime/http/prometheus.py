@@ -1,8 +1,11 @@
 """Writes metrics in Prometheus' text exposition format, version 0.0.4, for `/metrics/prometheus`.
 
 The metrics of a Mesos master or agent keep their names, with a prefix: `master/slaves_active` becomes
-`mesos_master_slaves_active`. Counters end in `_total`. Frameworks, roles and resources come and go, so their names are
-moved out of the metric's name and into labels.
+`mesos_master_slaves_active`. Counters end in `_total`.
+
+Some Mesos metrics have a framework, a role or a resource in their name. That part becomes a label, so that the set of
+metric names stays fixed. For example, `allocator/mesos/resources/cpus/total` becomes
+`mesos_allocator_mesos_resources_total{resource="cpus"}`.
 """
 
 from __future__ import annotations
@@ -53,7 +56,7 @@ _COUNTERS = re.compile(
 
 
 class Exposition:
-    """Collects samples, and writes those with the same name together, as the format requires."""
+    """Collects samples, and groups them by metric name in the output, as the format requires."""
 
     def __init__(self) -> None:
         self._families: dict[str, list[str]] = {}
@@ -80,7 +83,8 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     exposition = Exposition()
     for path, value in metrics.items():
         matches = (pattern.fullmatch(path) for pattern in _LABELLED)
-        match = next(filter(None, matches), None)  # of the first pattern that fits
+        # Use the first pattern that matches.
+        match = next(filter(None, matches), None)
         labels = match.groupdict() if match else {}
 
         # Cut each label's value out of the name, and put a placeholder into the help text. Going from right to left

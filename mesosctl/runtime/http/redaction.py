@@ -1,8 +1,8 @@
 """Removes secrets from the responses of a master or an agent, for users who are not administrators.
 
-It walks the whole response, and recognizes secrets by the types of the Mesos messages that hold them. A secret is
-therefore hidden wherever its message appears, and the handlers need not take care of that. The module `hidden_values`
-decides which values count as secret.
+The code walks the whole response, and recognizes secrets by the types of the Mesos messages that hold them. A secret is
+therefore hidden wherever its message appears, and the handlers need not hide anything themselves. `mask_value` decides
+which variables, parameters and texts count as secret.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _WITHOUT_SECRETS: Mapping[type, Callable[[Any], Any]] = {
     TaskInfo: lambda task: replace(task, data=None),
     TaskStatus: lambda status: replace(status, data=None),
 }
-"""For each message type that can hold a secret, a function that returns a copy without it."""
+"""For each message type that can hold a secret, a function that returns a copy of the message without the secret."""
 
 
 def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) -> Environment.Variable | Parameter:
@@ -40,7 +40,10 @@ def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) 
 
 
 def redact_for_caller(permit: Permit, answer: T) -> T:
-    """Return `answer` without the secrets that the caller may not see. If it is awaitable, so is the result."""
+    """Return `answer` without the secrets that the caller may not see.
+
+    `permit` holds the caller's permissions. If `answer` is awaitable, the result is awaitable too.
+    """
     if not permit.is_limited:  # an administrator, or a server without user accounts
         return answer
     return cast("T", _redact_when_ready(answer) if isawaitable(answer) else redact_secrets(answer))
@@ -76,6 +79,6 @@ def redact_secrets(value: Any) -> Any:
     if isinstance(value, Mapping):
         return {key: redact_secrets(item) for key, item in value.items()}
     if isinstance(value, Later):
-        # A `Later` is a lazy list. Its entries are redacted when they are computed.
+        # The entries of a lazy list do not exist yet. They are redacted when they are computed.
         return value.then(redact_secrets)
     raise TypeError(f"Cannot look for secrets in {type(value)}")

@@ -1,8 +1,8 @@
 """Additions to aiohttp's routing, which make the runtime's servers as tolerant as Apache Mesos.
 
 Clients join their URLs from pieces, so a path may have doubled or trailing slashes, or extra segments at its end.
-`TolerantPaths` still finds the route for those. The module also handles repeated headers, and serves a list of all
-routes.
+`TolerantPaths` still finds the route for such a path. The module also handles repeated headers, and serves a list of
+all routes.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ def route_path(request: web.Request) -> str:
 
 
 def with_last_headers(request: web.Request) -> web.Request:
-    """Return the request with only the last of any repeated header, which is the one that Mesos uses.
+    """Return the request with only the last value of each repeated header, as Mesos would read it.
 
     Some clients add a header that their HTTP library has already set. All `X-Forwarded-…` headers are kept, because
     each proxy adds its own.

@@ -32,8 +32,9 @@ limits.
 def create_application(prefix: str, routes: Iterable[web.RouteDef]) -> web.Application:
     """Create an application that serves each of `routes` both at its path and under `prefix`, such as "/master".
 
-    A handler may raise Refusal, or DecodeError for status 400, and the client gets the message as plain text. A body of
-    more than MAX_BODY_BYTES is refused with 413, and is not read at all if its length is known.
+    A handler may raise Refusal, which carries an HTTP status, or DecodeError, which means 400. The client gets the
+    error's message as plain text. A body of more than MAX_BODY_BYTES is refused with 413. If Content-Length announces
+    such a body, it is not even read.
     """
     limit_body = limit_length(MAX_BODY_BYTES, exempt_content_type=MediaType.RECORDIO)
     app = web.Application(
@@ -58,9 +59,11 @@ async def serve(
 ) -> web.AppRunner:
     """Start serving `app` at an address, and return the runner whose `cleanup()` stops it.
 
-    With `tls` the port speaks HTTPS, except to clients for which `may_be_plain` returns True. `receive` is called with
-    the messages that libmesos' scheduler and executor drivers send to the same port. `connections` limits the
+    With `tls` the port speaks HTTPS, except to clients for which `may_be_plain` returns True. `connections` limits the
     unauthenticated connections. Raises OSError if the port is not available.
+
+    Frameworks that use the drivers of Apache's libmesos connect to the same port, but speak a protocol of their own.
+    `receive` is called with their messages.
 
     A handler is cancelled when its client disconnects, so that streaming handlers notice the disconnection.
     """
@@ -89,7 +92,8 @@ def create_site(
     """Create a listening port for `runner`, which the caller must start. `serve` explains the arguments."""
     # The runner has been set up.
     assert runner.server is not None
-    # `FirstLine` reads a connection's first line, and hands it either to the code for drivers or to the HTTP server.
+    # `FirstLine` reads a connection's first line to tell a libmesos driver from an HTTP client. It passes a driver's
+    # messages to `receive`, and any other connection to the HTTP server.
     protocol = partial(FirstLine, runner.server, receive, connections) if receive else runner.server
     # `plain_too` is the setting that lets every client use plain HTTP on a TLS port.
     plain: MayBePlain | None = (lambda connection: True) if tls and tls.plain_too else may_be_plain

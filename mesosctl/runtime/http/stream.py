@@ -31,9 +31,9 @@ class RecordStream:
 
     `send` adds a record at any time. `run` writes the records until the stream is closed or the client disconnects.
 
-    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued for it. A record that
-    is sent while the client has nothing else to read is not counted. It may have any size, because an operator who
-    subscribes first gets the cluster's whole state in one record.
+    A client that reads too slowly is disconnected once more than `max_waiting_bytes` are queued for it. A record does
+    not count towards this limit if the client had nothing else to read. Such a record may therefore have any size. That
+    matters for an operator, whose first record holds the cluster's whole state.
     """
 
     def __init__(self, max_waiting_bytes: int = MAX_WAITING_BYTES) -> None:
@@ -91,9 +91,10 @@ class RecordStream:
     ) -> web.StreamResponse:
         """Respond to `request` with status 200, and write the records until the stream is closed.
 
-        `headers` must include the Content-Type. `first`, if given, creates a large record as a sequence of byte
-        strings. That record is sent before all others, in many chunks. When this method ends, `closed` is true, even if
-        the method was cancelled because the client has disconnected.
+        `headers` must include the Content-Type. `make_first_record`, if given, returns a large record as a sequence of
+        byte strings. That record is sent before all others, in many chunks.
+
+        When this method ends, `closed` is true, even if the method was cancelled because the client has disconnected.
         """
         response = web.StreamResponse(headers=headers)
         response.enable_chunked_encoding()
@@ -115,7 +116,8 @@ class RecordStream:
                 await response.write_eof()
         finally:
             self._closed = True
-            # The owner's heartbeat timer may still refer to this stream, and would keep the connection's buffers alive.
+            # Drop the transport so that its buffers are freed. This object may live on, because the timer that sends
+            # heartbeats may still refer to it.
             self._transport = None
             if self._abort_timer:
                 self._abort_timer.cancel()
@@ -139,7 +141,7 @@ class RecordStream:
 
 
 class EventStream:
-    """Encodes the events for a scheduler or an executor in the media type that it accepts, and streams them."""
+    """Encodes the events for a scheduler or an executor in the client's media type, and streams them."""
 
     def __init__(self, accepted: MediaType) -> None:
         self.records = RecordStream()

@@ -34,7 +34,7 @@ class ServerCertificate(NamedTuple):
     chain: str
     """The certificate chain and the private key, as PEM."""
     names: tuple[str, ...]
-    """The host names that it is valid for, including wildcards."""
+    """The host names that the certificate is valid for, including wildcards."""
     fingerprint: str
     """The SHA-256 of the certificate, in hexadecimal."""
     begins: float
@@ -54,7 +54,9 @@ class CertificateChoice(NamedTuple):
         return self.by_name.get(name) or self.by_name.get(_to_wildcard(name))
 
     def served_for(self, name: str) -> ServerCertificate:
-        """Return the certificate that a client gets when it connects to `name`, which may be the fallback."""
+        """Return the certificate that a client gets when it connects to `name`. This may be the fallback
+        certificate.
+        """
         if is_address(name):
             return self.fallback
         return self.find_matching(name) or self.fallback
@@ -64,7 +66,7 @@ class CertificateChoice(NamedTuple):
 def parse(source: str, chain: str) -> ServerCertificate:
     """Parse the first certificate of a PEM chain. Raises ValueError if it is not valid.
 
-    The host names come from its subject alternative names, or from its common name if it has none.
+    The host names are the certificate's subject alternative names. If there are none, the common name is used.
     """
     certificate = x509.load_pem_x509_certificate(chain.encode())
     common_names = certificate.subject.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
@@ -88,9 +90,12 @@ def choose(
 ) -> CertificateChoice:
     """Assign a certificate to each host name.
 
-    A name gets the first of `files` that covers it, where certificates that are valid at `now` come before expired or
-    future ones. `issued` has the ACME certificates by host name, and they take precedence. They do not displace the
-    user's files, because no ACME certificate is ordered for a name that one of the files covers.
+    `files` are the user's certificates. A name gets the first of them that covers it. Certificates that are valid at
+    `now` are tried before expired or future certificates.
+
+    `issued` has the ACME certificates by host name. They are applied last, and would override the user's certificates.
+    That does not happen in practice, because the ingress orders ACME certificates only for names that `files` do not
+    cover.
     """
     ranked = sorted(files, key=lambda certificate: not certificate.begins <= now <= certificate.ends)
     choice = CertificateChoice(ranked[0] if ranked else _make_self_signed(), {})
@@ -126,7 +131,7 @@ def write(run_dir: str, choice: CertificateChoice) -> None:
 
 
 def is_address(name: str) -> bool:
-    """Check whether `name` is an IP address. Clients do not send those as the server name in a TLS handshake."""
+    """Check whether `name` is an IP address. Clients never send an address as the server name in a TLS handshake."""
     try:
         # The first test spares most host names the slower parsing.
         return name[-1].isdigit() and ipaddress.ip_address(name) is not None
@@ -140,13 +145,14 @@ def _list_entries(choice: CertificateChoice) -> Iterator[tuple[ServerCertificate
     A wildcard's line excludes the names that have a line of their own. Each name is also listed with a final dot, which
     some clients send.
     """
-    # The first line is HAProxy's default certificate. "!*" keeps it from also matching the names that it contains.
+    # The first line is HAProxy's default certificate. The filter "!*" stops HAProxy from also choosing this line for
+    # the host names in the certificate.
     yield choice.fallback, ["!*"]
 
     exclusions_by_wildcard: dict[str, list[str]] = {}
     for name, certificate in choice.by_name.items():
-        # Names with an ACME certificate need no exclusion: their entries are exact and ECDSA, so HAProxy prefers them
-        # anyway. There could also be more of them than fit on a line.
+        # Names with an ACME certificate need no exclusion. Their entries are exact and ECDSA, so HAProxy prefers them
+        # anyway. Besides, so many exclusions might not fit on one line.
         if not name.startswith("*") and not certificate.source.startswith(_ACME_SOURCE_PREFIX):
             exclusions_by_wildcard.setdefault(_to_wildcard(name), []).append(f"!{name}")
 

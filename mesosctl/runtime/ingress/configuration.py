@@ -32,7 +32,7 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 _KEEP_IDLE = "  option idle-close-on-response"
 """With this option, a reload does not close an idle connection on which a client is about to send a request."""
 KEEP_IDLE_TRIAL = f"frontend trial\n  mode http\n  timeout client 1s\n  bind abns@trial\n{_KEEP_IDLE}\n"
-"""A configuration that tests whether HAProxy knows that option. Early releases of 2.4 do not."""
+"""A configuration that tests whether HAProxy knows `idle-close-on-response`. Early releases of 2.4 lack the option."""
 
 CHALLENGE_PATH, CHALLENGE_TOKEN = "/.well-known/acme-challenge/", "[A-Za-z0-9_-]{22,200}"
 CHALLENGE_SOCKET = "acme.sock"
@@ -44,13 +44,19 @@ backend _acme
   http-request del-header ^(?!host$) -m reg
   option http-server-close
   server controller unix@/{CHALLENGE_SOCKET} maxconn 64"""
-"""The backend for ACME challenges. The controller runs as root, so it receives only a request's host name and URL."""
+"""The backend for ACME challenges, which the controller answers.
+
+The controller runs as root, so as a precaution HAProxy passes on only the host name and URL of a request.
+"""
 
 _TUNNEL_SECONDS = 3600
 _MAX_PROXY_HOPS = 3
 """How many trusted proxies in a row are recognized, such as a CDN followed by a load balancer."""
 _FORWARDING_HEADERS = "^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$"
-"""Matches the headers that proxies set, also with underscores, which CGI and its descendants treat like dashes."""
+"""Matches the headers that proxies set.
+
+It also matches their spellings with underscores, because CGI and similar interfaces treat underscores like dashes.
+"""
 _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
 """Matches `/../` in a path, also when it is percent-encoded or written with backslashes."""
 # HAProxy conditions on the variables that the module's docstring lists.
@@ -122,11 +128,12 @@ backend _unknown_host
 def _render_host_name_frontend(context: ProxyContext, backends: Sequence[ProxyBackend]) -> Iterator[str]:
     """Yield the frontend on the HTTP and HTTPS ports, which chooses a backend by host name and path.
 
-    The first matching rule wins, so routes with a higher weight come first, and among equals the longer paths.
+    The first matching rule wins. So routes with a higher weight come first, and at equal weight longer paths come
+    first.
     """
     settings, ports = context.settings, context.ports
     yield "frontend _host_names"
-    # HAProxy needs at least one listener, even if other programs occupy both ports.
+    # HAProxy needs at least one listener. This socket provides it when other programs occupy both ports.
     yield f"  bind {settings.run_dir}/closed.sock mode 600"
     if ports.http:
         yield from _render_binds(settings, ports.http)
@@ -169,11 +176,12 @@ def _render_path_condition(policy: IngressPolicy, route: IngressRoute, prefix: s
 
 
 def _render_probe_rules(token: str) -> Iterator[str]:
-    """Yield the rules that recognize a probe by its secret token, and make it harmless.
+    """Yield the rules that recognize a probe by its secret token, and make the probe harmless.
 
-    A probe bypasses all access restrictions. It is therefore rewritten to `OPTIONS /`, and the task's response is
-    replaced by an empty one.
+    A probe bypasses all access restrictions, so it must not be able to change or read anything. The request is
+    rewritten to `OPTIONS /`, and the task's response is replaced by an empty 204.
     """
+    # A probe's depth says whether it only tests HAProxy's routing, or goes on to a task.
     for depth in ProbeDepth:
         is_probe = f"{{ req.hdr({PROBE_HEADER}) -m str {depth}-{token} }}"
         yield f"  http-request set-var(txn.probe) str({depth}) if {is_probe}"
@@ -222,8 +230,8 @@ def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBac
     if context.can_keep_idle:
         yield _KEEP_IDLE
 
-    # In a gRPC stream, the client may be silent for as long as the server may. Before HAProxy 2.9, the client's timeout
-    # can only be set in a frontend, so use the longest timeout that any gRPC (h2) route has.
+    # In a gRPC stream, the client needs the same long timeout as the server. Before HAProxy 2.9, the client's timeout
+    # can only be set for a whole frontend. So use the longest timeout of all gRPC (h2) routes.
     stream_timeouts = (backend.route.timeout or 0 for backend in backends if backend.route.protocol == "h2")
     yield f"  timeout client {max([settings.timeout, *stream_timeouts])}s"
 
@@ -235,8 +243,8 @@ def _render_common_http_rules(context: ProxyContext, backends: Sequence[ProxyBac
 def _render_client_rules(policy: IngressPolicy) -> Iterator[str]:
     """Yield the rules that set `src` and `txn.scheme` to the address and scheme of the real client.
 
-    The client is the nearest sender that is not a trusted proxy. Behind trusted proxies, it is taken from the
-    X-Forwarded-For and X-Forwarded-Proto headers.
+    The client is the nearest sender that is not a trusted proxy. For a request from a trusted proxy, the client's
+    address and scheme come from the X-Forwarded-For and X-Forwarded-Proto headers.
     """
     if policy.trusted_proxies:
         yield "  tcp-request session set-var(sess.peer) src"
@@ -295,7 +303,8 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
         # HAProxy itself answers a probe that only tests the routing, and reports which route it has chosen.
         answer = f"status 204 hdr {ROUTE_HEADER} {route_key(route.app, route.index)}"
         yield f"  http-request return {answer} if {{ var(txn.probe) -m str {ProbeDepth.ROUTE} }}"
-        # A gRPC server resets any stream that is not gRPC, which would look like a dead task.
+        # A gRPC server resets any stream that is not gRPC, and the task would look dead. So make the probe look like
+        # gRPC.
         if route.protocol == "h2":
             yield f"  http-request set-header content-type application/grpc if {_IS_PROBE}"
             yield f"  http-request set-header te trailers if {_IS_PROBE}"
@@ -304,7 +313,7 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
     yield from _render_network_rules(settings, backend)
     yield from _render_timeouts(route)
     if route.mode == "http":
-        # A pooled connection could outlive the task in its slot.
+        # Do not reuse connections to tasks. A pooled connection could still lead to a slot's previous task.
         yield "  option http-server-close"
         yield from _render_retries(route)
         yield from _render_request_rules(settings, route, name)
@@ -324,8 +333,11 @@ def _render_backend(settings: IngressSettings, backend: ProxyBackend) -> Iterato
 def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     """Yield the rules that refuse clients from networks that may not reach a route.
 
-    A route whose service port is public admits everybody. Any other route admits internal clients. If its backend is
-    public, it also admits outside clients that come by host name. A route's own list of networks applies in addition.
+    - If the route's service port is public, everybody is admitted.
+    - Otherwise clients in the internal networks are admitted. If the route's host names are public
+      (`backend.is_public`), outside clients are admitted too, but only when they come by host name.
+
+    If the route has its own list of networks, the client must also be in one of them.
     """
     route = backend.route
     refuse = "http-request deny" if route.mode == "http" else "tcp-request content reject"
@@ -351,10 +363,12 @@ def _render_timeouts(route: IngressRoute) -> Iterator[str]:
 def _render_retries(route: IngressRoute) -> Iterator[str]:
     """Yield the rules that retry once after a failed connection, or after a GET that got no response.
 
-    A request may be what crashes a task, so it is repeated at most once. HAProxy has a single retry count, so failed
-    connections then also get only one retry. That is enough only if a task that refuses connections is taken out of
-    service at once. Only HAProxy's health check can bring such a task back, so these rules are limited to routes that
-    allow this check (`route.checked`).
+    The request itself may have crashed the task, so it is repeated at most once. HAProxy has only one retry count, so a
+    failed connection also gets just one retry. For one retry to be enough, a task that refuses connections must be
+    taken out of service at once, which `_render_server_options` arranges.
+
+    Only HAProxy's TCP health check can put such a task back into service. So these rules apply only if HAProxy may
+    check the route's port (`route.checked`).
     """
     if route.checked:
         yield "  retries 1\n  retry-on conn-failure empty-response\n  http-request disable-l7-retry unless METH_GET"
@@ -406,7 +420,8 @@ def _render_sticky_cookie(policy: IngressPolicy, route: IngressRoute, name: str)
     The cookie's value is a hash of the task's address, so it is valid on every ingress host.
     """
     if route.sticky and policy.cookie_per_app:
-        # `route.owner` is the same for the blue and the green version of an app, so they share the cookie.
+        # In a blue-green deployment, two apps serve the same host name. They have the same `route.owner`, and so share
+        # the cookie.
         key = hashlib.sha256(repr(route.owner).encode()).hexdigest()
         yield f"  cookie mesos_task_{key[:8]} insert indirect nocache httponly dynamic\n  dynamic-cookie-key {key}"
     elif route.sticky:
