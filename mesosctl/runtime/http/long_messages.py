@@ -36,8 +36,8 @@ def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
     The result is really a `LazyList`, but is typed as a tuple so that it fits into a message. Such a message can only
     be encoded with `encode_message_in_parts`.
     """
-    later = Later(view, items)
-    return cast("tuple[M, ...]", later) if len(later) else ()
+    lazy_list = Later(view, items)
+    return cast("tuple[M, ...]", lazy_list) if len(lazy_list) else ()
 
 
 async def message_parts(message: WireMessage, media: MediaType) -> Parts:

@@ -101,7 +101,7 @@ def not_implemented() -> Refusal:
 
 async def respond_to_call(
     request: web.Request,
-    answer: Callable[[], Answer | Awaitable[Answer]],
+    handle_call: Callable[[], Answer | Awaitable[Answer]],
     media: MediaType,
     kind: WireEnum,
     shared: SharedResponses,
@@ -116,12 +116,12 @@ async def respond_to_call(
         # Only callers who may see the same things can share a response. Such callers have equal `permit.viewer`.
         key = kind, media, permit.viewer
         parts = await shared.parts(
-            key, lambda: redact_for_caller(permit, answer()), partial(message_parts, media=media)
+            key, lambda: redact_for_caller(permit, handle_call()), partial(message_parts, media=media)
         )
         return await long_response(request, parts, media.value)
 
     with pause_garbage_collection():
-        outcome = redact_for_caller(permit, answer())
+        outcome = redact_for_caller(permit, handle_call())
     if isawaitable(outcome):
         outcome = await outcome
     if isinstance(outcome, int):

@@ -61,7 +61,7 @@ def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
     return (items[start : start + size] for start in range(0, len(items), size))
 
 
-async def run_in_turn(act: Callable[[], R]) -> R:
+async def run_in_turn(work: Callable[[], R]) -> R:
     """Do one piece of work, and return the result of `work()`.
 
     It first waits until no other large response is working on a piece, and lets the event loop run other tasks.
@@ -69,17 +69,17 @@ async def run_in_turn(act: Callable[[], R]) -> R:
     async with _turn_locks.setdefault(asyncio.get_running_loop(), asyncio.Lock()):
         await asyncio.sleep(0)
         with pause_garbage_collection():
-            return act()
+            return work()
 
 
-async def map_in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
+async def map_in_turns(function: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Return the list of `function(item)` for each item, computed in pieces. The items must not change meanwhile."""
-    return [result async for piece in _consume_in_pieces(map(act, items)) for result in piece]
+    return [result async for piece in _consume_in_pieces(map(function, items)) for result in piece]
 
 
-async def _consume_in_pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
+async def _consume_in_pieces(lazy_items: Iterable[R]) -> AsyncIterator[list[R]]:
     """Consume an iterable that computes its items lazily. For each piece of work, yield the list of items computed."""
-    remaining = iter(steps)
+    remaining = iter(lazy_items)
     ended = False
 
     def take_piece() -> list[R]:
@@ -111,15 +111,15 @@ class Later(Generic[T]):
         """Return a lazy list that also applies `change` to each entry."""
         return Later(lambda item: change(self._view(item)), self._items)
 
-    def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
+    def parts(self, encode: Callable[[list[object]], R]) -> Iterator[R]:
         """Compute the entries a few at a time, and yield the result of `encode` for each such batch."""
-        return (write(map_at_once(self._view, batch)) for batch in batches(self._items, _ENTRIES_PER_BATCH))
+        return (encode(map_at_once(self._view, batch)) for batch in batches(self._items, _ENTRIES_PER_BATCH))
 
-    async def encode_in_pieces(self, write: Callable[[list[object]], bytes]) -> list[bytes]:
+    async def encode_in_pieces(self, encode: Callable[[list[object]], bytes]) -> list[bytes]:
         """Encode all entries with `encode`, letting other tasks run in between, and return the bytes of each piece."""
         if not self._items:
             return []
-        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(write))]
+        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(encode))]
 
 
 def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
@@ -158,14 +158,14 @@ def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
     """Yield the JSON text with each placeholder replaced by its list, a few entries at a time."""
     prefix, *suffixes = text.split(_GAP)
     yield prefix
-    for later, suffix in zip(lists, suffixes, strict=True):
+    for lazy_list, suffix in zip(lists, suffixes, strict=True):
         separator = b"["
-        for entries, inner_lists in later.parts(_encode_with_gaps):
+        for entries, inner_lists in lazy_list.parts(_encode_with_gaps):
             # Each batch is encoded as a list of its own, so drop its brackets.
             yield from _fill_gaps(separator + entries[1:-1], inner_lists)
             separator = b","
         # An empty list had no batch, so its opening bracket has not been written yet.
-        yield (b"]" if len(later) else b"[]") + suffix
+        yield (b"]" if len(lazy_list) else b"[]") + suffix
 
 
 class SharedResponses:
@@ -184,11 +184,11 @@ class SharedResponses:
         This task has not read the server's state yet, so new clients can wait for it.
         """
 
-    async def answer(self, key: Hashable, view: Callable[[], object]) -> Encoded:
+    async def answer(self, key: Hashable, build: Callable[[], object]) -> Encoded:
         """Return the result of `build()` as JSON. See `get_encoded` for the arguments."""
-        return Encoded(await self.parts(key, view, json_parts))
+        return Encoded(await self.parts(key, build, json_parts))
 
-    async def parts(self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]) -> Parts:
+    async def parts(self, key: Hashable, build: Callable[[], Any], encode: Callable[[Any], Awaitable[Parts]]) -> Parts:
         """Return the result of `build()`, encoded by `encode`.
 
         `build` reads the server's state and returns the content of the whole response. It may be an async function.
@@ -196,24 +196,24 @@ class SharedResponses:
         """
         task = self._next.get(key)
         if task is None:
-            task = self._next[key] = asyncio.create_task(self._build_response(key, view, write))
+            task = self._next[key] = asyncio.create_task(self._build_response(key, build, encode))
         # Other clients may be waiting for the same task, so a client that disconnects must not cancel it.
         return await asyncio.shield(task)
 
     async def _build_response(
-        self, key: Hashable, view: Callable[[], Any], write: Callable[[Any], Awaitable[Parts]]
+        self, key: Hashable, build: Callable[[], Any], encode: Callable[[Any], Awaitable[Parts]]
     ) -> Parts:
         """Wait until the previous response for `key` is complete, and then build the next response."""
         if previous := self._running.get(key):
             await asyncio.wait([previous])
         self._running[key] = self._next[key]
         try:
-            content = await run_in_turn(partial(self._start_view, key, view))
-            return await write(await content if isawaitable(content) else content)
+            content = await run_in_turn(partial(self._start_view, key, build))
+            return await encode(await content if isawaitable(content) else content)
         finally:
             del self._running[key]
 
-    def _start_view(self, key: Hashable, view: Callable[[], R]) -> R:
+    def _start_view(self, key: Hashable, build: Callable[[], R]) -> R:
         """Call `build`. From now on, new requests for `key` wait for a later response."""
         del self._next[key]
-        return view()
+        return build()

@@ -87,7 +87,10 @@ class RecordStream:
             self._schedule_abort()
 
     async def run(
-        self, request: web.Request, headers: Mapping[str, str], first: Callable[[], Awaitable[Parts]] | None = None
+        self,
+        request: web.Request,
+        headers: Mapping[str, str],
+        make_first_record: Callable[[], Awaitable[Parts]] | None = None,
     ) -> web.StreamResponse:
         """Respond to `request` with status 200, and write the records until the stream is closed.
 
@@ -106,8 +109,8 @@ class RecordStream:
                     self._schedule_abort()
                 await response.prepare(request)
 
-                if first:
-                    record_parts = await first()
+                if make_first_record:
+                    record_parts = await make_first_record()
                     # A RecordIO record is its length, a newline, and its bytes.
                     await write_all((b"%d\n" % length(record_parts), *record_parts), response.write)
 
