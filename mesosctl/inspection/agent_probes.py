@@ -1,10 +1,11 @@
 """Tests Mesos agents end to end, for `mesosctl doctor` and `mesosctl verify`.
 
 The *probe* launches a short-lived task on each agent, reads the task's log through the agent's API, and connects to the
-task's port from Marathon's hosts. The tasks belong to a temporary framework, which ends when its connection closes.
+task's port from Marathon's hosts. The tasks belong to a temporary framework, which Mesos removes when mesosctl
+disconnects.
 
-Masters and agents are reached through an SSH tunnel to the leading master, or directly if its sshd does not forward
-connections (see `probe_route.py`).
+mesosctl reaches the masters and agents through an SSH tunnel to the leading master. If sshd on that master does not
+forward connections, mesosctl connects directly (see `probe_route.py`).
 """
 
 from __future__ import annotations
@@ -34,10 +35,12 @@ LOG_SECONDS = 15.0
 """How long to wait for the task's first line of output."""
 _THREADS = 32
 _LISTENING, _IDLE = "probe: listening", "probe: idle: "
-"""What the task (probe_task.sh) prints when it listens on its port, and the prefix of its explanation if it cannot."""
+"""The task (probe_task.sh) prints `_LISTENING` once it listens on its port, or else `_IDLE` followed by the reason."""
 
 
 class ProbeVerdict(StrEnum):
+    """The outcome for one agent: it passed, it was not tested, or it failed at one of the probe's three steps."""
+
     PASSED = "passed"
     NOT_PROBED = "not-probed"
     LAUNCH = "launch-failed"
@@ -66,7 +69,7 @@ class ProbeRoute(Protocol):
         ...
 
     def try_connections(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
-        """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
+        """Connect from the host `source` to each (address, port). Returns the reason for each target that failed."""
 
 
 def probe_agents(
@@ -94,7 +97,8 @@ def probe_over(
     login = endpoints.find_login(cluster, Role.MASTER)
 
     def connect(url: str) -> HttpServer:
-        # Each agent may have a password of its own. For a master's URL, this returns the same as `login`.
+        # Each agent may have a password of its own. If `url` is a master's, `find_agent_login` returns the masters'
+        # login.
         server_login = endpoints.find_agent_login(cluster, url)
         return HttpServer(url, login=server_login, authorities=endpoints.get_ca_certificates(cluster), dial=route.dial)
 
@@ -106,14 +110,17 @@ def probe_over(
 
     pool = ThreadPoolExecutor(_THREADS)
     try:
-        endpoints.require_vault(cluster)  # a secured cluster's certificates and passwords must be on this machine
+        # Raise an error if the cluster is secured, and this machine lacks its certificates and passwords.
+        endpoints.require_vault(cluster)
         principal = {"principal": login.user} if login else {}
         with TransientFramework(connect, urls, framework_info | principal) as framework:
             registered = Master(connect, [framework.leader]).agents()
             tasks = [_prepare_task(cluster, host, registered) for host in agents]
+
+            # `launch` records in each task whether it is running, or why it has failed.
             launch(framework, {task.agent_id: task for task in tasks}, pool)
 
-            # A task that listens has no result yet, because its port is still to be tested.
+            # The result is None for a task that listens, because its port is still to be tested.
             results = list(pool.map(lambda task: _check_task_log(cluster, task, connect), tasks))
             listening = [task for task, result in zip(tasks, results, strict=True) if result is None]
             blocked = _find_blocked_ports(route, marathons, listening, pool)
@@ -129,7 +136,7 @@ def probe_over(
 
 
 def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
-    """Return the probe task for a host. It is marked as skipped if the host's agent cannot run it."""
+    """Return the probe task for a host. If the host's agent cannot run the task, `task.skipped` says why."""
     matching = (
         listed for listed in registered if host.name == listed.hostname or _get_agent_address(listed) == host.address
     )
@@ -141,7 +148,8 @@ def _prepare_task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> 
         task.skipped = "it is drained"
     elif not agent or not agent.connected:
         task.skipped = "it is not registered"
-    elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):  # allowing for rounding errors
+    # `NEEDS` has the resources that the task requests. The 1e-6 allows for rounding errors.
+    elif any(agent.free[name] < need - 1e-6 for name, need in NEEDS.items()):
         task.skipped = "it is full"
     elif "mesos" not in agent_flags(cluster, host).get("containerizers", "mesos"):
         task.skipped = "it runs only Docker containers"
@@ -153,10 +161,10 @@ def _get_agent_address(agent: Agent) -> str:
 
 
 def _check_task_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpServer]) -> AgentProbe | None:
-    """Wait until the task's stdout shows whether it listens on its port.
+    """Wait until the task's stdout shows whether the task listens on its port.
 
-    Returns None if it does, so that its port can be tested next. Otherwise returns the agent's final result: the task
-    did not start, could not listen, or its log could not be read.
+    Returns None if the task listens, so that its port can be tested next. Otherwise returns the agent's final result:
+    the task did not start, the task could not listen, or its log could not be read.
     """
     name = task.host.name
     if not task.running:
@@ -185,7 +193,7 @@ def _find_blocked_ports(
 ) -> dict[str, AgentProbe]:
     """Connect from each of `sources` to each task, and return a failure for each agent that some source cannot reach.
 
-    A source that cannot be logged in to is ignored. Raises MesosctlError if that is true of all sources.
+    A source is ignored if mesosctl cannot log in to it. Raises MesosctlError if mesosctl cannot log in to any source.
     """
     targets = [(task.host.address, task.port) for task in tasks]
     if not targets:

@@ -1,7 +1,8 @@
 """Implements `mesosctl alert test`: sends a test alert through each Alertmanager, and reports whether it arrived.
 
-Alertmanager does not report the fate of a single alert. So its notification counters are read before and after the
-test, for each *integration*, which is its name for a kind of receiver such as webhook or email.
+Alertmanager does not report what became of a single alert. So this module reads Alertmanager's notification counters
+before and after the test. There are separate counters for each *integration*, which is Alertmanager's word for a kind
+of receiver such as webhook or email.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from mesosctl.tasks.monitoring import alertmanager, configuration
 DELIVERY_TIMEOUT = 120
 """Seconds to wait for a delivery.
 
-An Alertmanager waits 15 seconds for each peer that is ahead of it in line, and gives up on a receiver after 30 more.
+The limit is long because clustered Alertmanagers take turns. An Alertmanager first waits 15 seconds for each peer that
+is ahead of it, and then tries a receiver for up to 30 seconds.
 """
 _SAMPLE = re.compile(r'alertmanager_(notification\w+)_total\{.*?integration="(\w+)".*\} (\S+)')
 """Matches a line of `/metrics`. Its groups are the counter's name, the integration and the value."""
@@ -49,6 +51,8 @@ class AlertDelivery:
 
 @dataclass(frozen=True, slots=True)
 class AlertTest:
+    """The result of the whole test. `report` lists the hosts that could not be reached."""
+
     deliveries: Sequence[AlertDelivery]
     report: Report
 
@@ -72,7 +76,7 @@ def select_senders(cluster: Cluster, selected: tuple[Host, ...]) -> list[Host]:
 def send_test(run: Run, hosts: list[Host]) -> list[AlertDelivery]:
     """Send a test alert from each host, and return the result for each host and kind of receiver.
 
-    A host that cannot be reached has no result. Its failure is in the run's report.
+    `run` provides the SSH connections. A host that cannot be reached has no result, and its failure is in `run.report`.
     """
     results: dict[str, list[AlertDelivery]] = {}
 
@@ -94,11 +98,13 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     Returns an error message for each integration, which is "" if the alert was delivered.
     """
     cluster = run.cluster
-    receivers = alertmanager.count_receivers(cluster)  # by integration
+    # The number of receivers of each integration.
+    receivers = alertmanager.count_receivers(cluster)
     started = time.monotonic()
 
     def run_command(command: str) -> list[str]:
-        # `ask_one` collects only lines of the form `NONCE KEY VALUE`, and `$n` is the nonce.
+        # `ask_one` runs a script on the host, and collects only the lines of the form `MARKER KEY VALUE`. The shell
+        # variable `$n` holds the marker. So sed adds the marker and the key `line` to each line of the output.
         script = f'{command} | sed "s/^/$n line /"\n'
         return list(ask_one(run, host, script, PrintedValues, timeout=run.options.host_timeout).all("line"))
 
@@ -107,8 +113,8 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
             run_command(f"{alertmanager.build_request(cluster, '/metrics')} | grep '^alertmanager_notif.*_total'")
         )
 
-    # The test alert bypasses Prometheus, but real alerts come from there. So first check that Prometheus is running and
-    # set up to send them, in which case its configuration has the path of the password file for Alertmanager.
+    # The test alert bypasses Prometheus, but real alerts come from Prometheus. So first check that Prometheus is
+    # running and set up to send alerts. If it is, its configuration mentions the file with Alertmanager's password.
     ask_prometheus = configuration.build_prometheus_request(cluster, "/api/v1/status/config")
     if not run_command(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"
@@ -121,6 +127,7 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     if not response or " 200 " not in response[0]:
         return dict.fromkeys(receivers, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
 
+    # For each integration: True if delivered, False if failed, and None while that is not known.
     verdicts: dict[str, bool | None] = dict.fromkeys(receivers)
     while None in verdicts.values() and time.monotonic() - started < DELIVERY_TIMEOUT and not run.report.interrupted:
         time.sleep(1)
@@ -155,10 +162,10 @@ def read_counters(lines: list[str]) -> Counters:
 
 
 def judge_delivery(change: Counters, integration: str, receivers: int) -> bool | None:
-    """Return whether all `receivers` of an integration have accepted the alert, or None if that is not known yet.
+    """Return whether all receivers of an integration have accepted the alert, or None if that is not known yet.
 
-    `change` is how much the counters have grown since the alert was posted. They also count other alerts, so success
-    requires that every notification which has begun has also been accepted.
+    `change` is how much the counters have grown since the alert was posted. The counters include other alerts, which
+    could be mistaken for ours. So success requires that every notification which has begun has also been accepted.
     """
     if change[integration, "notifications_failed"]:
         return False

@@ -1,9 +1,11 @@
 """Updates this machine's cached knowledge of a cluster from the cluster's servers.
 
-The servers (the hosts with ZooKeeper, a master or Marathon) keep the cluster's secrets and its *record*, which lists
-its hosts with their roles and addresses. Each machine that runs mesosctl caches them in a state folder for that
-cluster. This module is for commands that do not query the hosts for their *facts* anyway, and so would otherwise work
-with a missing or outdated cache.
+The servers are the hosts with ZooKeeper, a master or Marathon. They keep the cluster's secrets, and a *record* that
+lists all hosts with their roles and addresses. Each machine that runs mesosctl caches the secrets and the record in a
+state folder for that cluster.
+
+Many commands refresh the cache as a side effect, when they query the hosts for *facts* (their current state). This
+module serves the other commands, which would otherwise work with a missing or outdated cache.
 """
 
 from __future__ import annotations
@@ -29,31 +31,36 @@ def is_behind(cluster: Cluster) -> bool:
     No host is contacted, so a cache that is merely outdated is not noticed.
     """
     state = ClusterState(cluster.state_dir)
-    if cluster.vault and not state.secrets.exists():  # only a secured cluster has a vault of secrets
+    # `cluster.vault` is set only for a secured cluster, which needs certificates and passwords.
+    if cluster.vault and not state.secrets.exists():
         return True
 
     if record := read_cached(state):
-        # A host's `entry` is the name or address by which the inventory lists it. `record.roles` has them as keys.
+        # A host's `entry` is the name or address by which the inventory lists it. The keys of `record.roles` are
+        # entries.
         recorded = {*record.roles, *record.other_addresses}
         return any(host.entry not in recorded for host in cluster.hosts)
+
+    # Without a cached record, something is lacking unless every host's SSH host key and IP address are known anyway.
     return not all(host.host_keys and is_address(host.ip) for host in cluster.hosts)
 
 
 def catch_up(declared: DeclaredCluster) -> Record | None:
     """Refresh the cache from the servers, and return their record. The caller must then read the inventory again.
 
-    Returns None if no server answers, or if the servers belong to another cluster. The command itself reports that
-    later.
+    Returns None if no server answers, or if the servers belong to another cluster. Neither case is reported here,
+    because the calling command will run into the same problem and report it.
     """
     cluster = resolve_cluster(declared)
     facts = _gather_facts(cluster, identity.servers(cluster))
     if not facts:
         return None
 
-    # An inventory without a name gets the one that the servers have recorded.
+    # If the inventory does not name the cluster, use the name that the servers have recorded.
     named = cache.adopt_recorded_name(cluster, facts) or cluster
     cluster = resolve_cluster(named, facts, refresh_only=True)
-    if identity_checks.find_refusals(cluster, facts):  # reasons to believe that these are another cluster's servers
+    # Do not cache anything if there are signs that the servers belong to another cluster.
+    if identity_checks.find_refusals(cluster, facts):
         return None
     cache.refresh(cluster, facts)
     return cluster.record
@@ -62,8 +69,8 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
 def separate_state_folder(declared: DeclaredCluster) -> str:
     """Give the cluster its own state folder, if it has been using the folder of another cluster with the same name.
 
-    Returns a note for the operator, and the caller must then read the inventory again. Returns "" if nothing had to
-    change.
+    If the cluster got a new folder, returns a note for the operator, and the caller must read the inventory again.
+    Returns "" if nothing had to change.
     """
     cluster = resolve_cluster(declared)
     # Ask the hosts only if the folder looks like another cluster's.
@@ -78,7 +85,9 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
         f"keys in {new_folder}"
     )
 
-    # New secrets are generated only if no host has services yet, and none were imported to rebuild the cluster.
+    # The new folder has no secrets yet. They will be fetched from the hosts if services are already installed, and are
+    # kept if the operator has imported them to rebuild the cluster. Otherwise new secrets will be generated, so say
+    # that.
     is_installed = any(host_facts.enabled for host_facts in facts.values())
     if is_installed or folder.is_rebuilt(cluster, facts):
         return note
@@ -86,7 +95,9 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
 
 
 def _gather_facts(cluster: Cluster, hosts: Sequence[Host]) -> Mapping[str, Facts]:
-    """Return the facts of those hosts whose SSH host key can be verified, and that answer."""
+    """Return the facts of the hosts by name. A host is left out if it does not answer or its SSH key cannot be
+    verified.
+    """
     from mesosctl.transport import ssh  # importing Paramiko takes longer than many commands
     from mesosctl.transport.host_key_scan import select_verifiable_hosts
 

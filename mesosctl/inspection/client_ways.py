@@ -1,8 +1,8 @@
 """The part of `mesosctl doctor` that uses apps as a client would: by URL, by DNS name and by virtual IP (VIP).
 
-`run_probes` runs the probes of `probe_clients.py` on the hosts of the ingress (the HTTP load balancer) and of the DNS
-service (the role `names`). `ClientWays` holds their results, and turns the failures into the problems that `doctor`
-lists.
+`run_probes` runs the test scripts of `probe_clients.py`. The hosts with the role `ingress` (the HTTP load balancer)
+test the URLs. The hosts with the role `names` (the DNS service) test DNS names and VIPs. `ClientProbeResults` holds the
+results, and turns the failures into the problems that `doctor` lists.
 """
 
 from __future__ import annotations
@@ -24,17 +24,17 @@ _URL_FIXES = {
         "and that no firewall keeps this host from the agent's port range"
     ),
 }
-"""Advice for a URL that is not served, by `UrlProbe.fault`."""
+"""Advice for a URL that is not served, by the place where the request failed. `task` means the app's own task."""
 _PROXY_EXEMPTION_FIX = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
 )
-"""Advice for tasks that send the cluster's own DNS names to the proxy."""
+"""Advice for tasks that send requests for the cluster's own DNS names to the HTTP proxy."""
 _HOST_LOOKUP_FIX = (
     "they look names up as their host does: turn off nscd's cache of hosts, and keep `dns` or `resolve` for hosts in "
     "/etc/nsswitch.conf; otherwise `mesosctl logs mesos-names` may show why"
 )
-"""Advice for the case that only tasks outside of containers cannot resolve names."""
+"""Advice for the case that names resolve in containers, but not for tasks that run outside of containers."""
 _DEFAULT_FIX = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
 """The default advice, with placeholders for the service and the hosts."""
 
@@ -49,8 +49,8 @@ class ClientWays:
     def find_causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """Yield one problem for each kind of failure that the probes found.
 
-        A URL whose task does not answer is not reported if its app is in `troubled_apps`, because `doctor` already
-        lists that app with a reason.
+        `troubled_apps` has the ids of the apps that `doctor` already lists as broken. If the task of such an app does
+        not answer, the app's URL is not reported again.
         """
         if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
             yield _make_problem(
@@ -76,7 +76,8 @@ class ClientWays:
 def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
     """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
 
-    The hosts in `faulty` are skipped, because a probe there would only time out and repeat a known fault.
+    `run` provides the SSH connections. The hosts in `faulty` are skipped, because their probes would only time out and
+    repeat a known fault.
     """
 
     def build_program(host: Host) -> str:
@@ -84,7 +85,8 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
             Role.NAMES: probe_clients.build_names_program(run.cluster),
             Role.INGRESS: probe_clients.build_urls_program(),
         }
-        # `tell` reports each line of a probe's output under the role as its key.
+        # The shell function `tell KEY VALUE` sends a value back to mesosctl. Here the key is the role, and each line of
+        # the probe's output is a value.
         return "".join(
             f'(\n{text}\n) </dev/null | while read -r _line; do tell {role} "$_line"; done\n'
             for role, text in programs.items()
@@ -105,7 +107,9 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
 
 
 def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
-    """Return one problem that lists the first few failed probes. Without `fix`, it advises to restart `service`."""
+    """Return one problem that lists the first few failed probes. If `fix` is empty, the advice is to restart
+    `service`.
+    """
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:MAX_LISTED_NAMES]]
     if len(failed) > MAX_LISTED_NAMES:

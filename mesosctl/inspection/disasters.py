@@ -1,11 +1,10 @@
 """Recognizes the two failures of ZooKeeper that no restart repairs: lost data, and a lost quorum.
 
-`status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree.
-`facts` is what each reachable host has reported, by host name. "Bundled" means mesosctl's own implementation of Mesos
-and Marathon. A data directory has `commits` if clients have written data to it.
+`status`, `doctor`, `start-cluster`, `bootstrap` and the `recover` commands all use this module, so that they agree. The
+argument `facts` always has what each reachable host has reported, by host name.
 
-Empty data directories show a loss only until ZooKeeper starts again, which systemd may do by itself. After that, the
-evidence is on the agents: they run tasks of a Marathon whose framework id is not in ZooKeeper.
+Lost data first shows as empty data directories. That sign disappears when ZooKeeper starts again, which systemd may do
+by itself. A second sign remains: the agents still run tasks of a Marathon whose framework id is no longer in ZooKeeper.
 """
 
 from __future__ import annotations
@@ -30,17 +29,21 @@ from mesosctl.tasks.zookeeper.members import find_emptied_servers, get_server_da
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
-"""The znode below `marathon.zk_path` in which the bundled Marathon keeps its framework id.
+"""The znode below `marathon.zk_path` in which Marathon keeps its framework id.
 
-That Marathon spreads its keys over 64 folders, by their checksum.
+This holds for the "bundled" Marathon, which is mesosctl's own implementation. It spreads its keys over 64 folders, by
+the checksum of each key.
 """
 ABANDONED_NODE = "/abandoned"
-"""The znode below `marathon.zk_path` with the ids of former Marathons whose state the operator has given up."""
+"""The znode below `marathon.zk_path` that lists the "abandoned" framework ids.
+
+These are the ids of former Marathons whose lost state the operator has decided not to restore.
+"""
 CONNECT_SECONDS = 10
 
 
 def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Problem, ...]:
-    """Return a problem for a lost quorum and one for lost data, as far as they apply."""
+    """Return a problem if ZooKeeper has lost its quorum, and another if it has lost its data."""
     no_quorum = detect_lost_quorum(cluster, facts, unreachable) or detect_emptied_majority(cluster, facts, unreachable)
     return tuple(filter(None, (no_quorum, detect_lost_data(cluster, facts))))
 
@@ -55,6 +58,7 @@ def detect_lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable
     """Return a problem if too few servers are reachable for a quorum, but some of them still have the data."""
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
+    # A data directory has `commits` if clients have written data to it.
     survivors = [name for name in servers if name in facts and get_server_data(cluster, facts[name]).commits]
     enough_are_reachable = len(servers) - len(silent) >= majority(len(servers))
     if not survivors or list_serving_hosts(cluster, facts) or enough_are_reachable:
@@ -73,9 +77,10 @@ def detect_lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable
 def detect_emptied_majority(
     cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]
 ) -> Problem | None:
-    """Return a problem if the reachable servers can form a quorum only with servers that were reinstalled or emptied.
+    """Return a problem if too few servers still have the data for a quorum, because others were reinstalled or emptied.
 
-    Every server without facts must be in `unreachable`. Nothing is reported if a server was merely not contacted.
+    Nothing is reported if some server was not even contacted, that is, if it is neither in `facts` nor in
+    `unreachable`.
     """
     ensemble = minority.find_minority(cluster, facts)
     if not ensemble:
@@ -91,7 +96,7 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
 
-    # A running ZooKeeper has lost its data if the agents run tasks of a Marathon that it does not know.
+    # A running ZooKeeper has lost its data if the agents run tasks of a Marathon that ZooKeeper does not know.
     if running := list_serving_hosts(cluster, facts):
         tasks = _find_forgotten_tasks(cluster, facts, running)
         if not tasks:
@@ -100,7 +105,7 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
         evidence = f"it is running without the state of the Marathon that started {task_list}. They are still running"
         return Problem(LOST_DATA, servers, evidence, RESTORE_ADVICE, title="ZooKeeper has lost its data")
 
-    # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any commits.
+    # A stopped ZooKeeper has lost its data if its directories were emptied, and no server has any data from clients.
     directories = find_emptied_servers(cluster, facts)
     if not directories or any(name not in facts or get_server_data(cluster, facts[name]).commits for name in servers):
         return None
@@ -115,7 +120,8 @@ def detect_lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | 
 def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """Return a problem if no server has data although the cluster's agents have run, as after reinstalling all servers.
 
-    This does not stop `bootstrap`, because it has to install the servers before anything can be restored.
+    Unlike the other problems here, this one does not stop `bootstrap`. The servers must be installed before a backup
+    can be restored.
     """
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
     have_all_answered = all(name in facts for name in servers)
@@ -127,7 +133,7 @@ def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     if any(data.commits or data.unread for data in directories):  # an unreadable directory may have data
         return None
 
-    # Only agents count whose host is recorded as part of a cluster that mesosctl has set up.
+    # An agent only counts if mesosctl has set up its host. Such a host has an `identity.record`.
     agents = (host_facts.mesos.agent for host_facts in facts.values() if host_facts.identity.record)
     if not any(agent and agent.started for agent in agents):
         return None
@@ -139,7 +145,10 @@ def detect_reinstalled_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> 
 
 
 def list_marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
-    """Return the tasks of the cluster's current and former Marathons, read from the bundled agents' checkpoints."""
+    """Return the tasks of the cluster's current and former Marathons.
+
+    They are read from the agents' checkpoints. Only agents of mesosctl's own Mesos provide this information.
+    """
     reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())
     return [task for report in reports for task in report.tasks if task.framework == get_framework_name(cluster)]
 
@@ -164,9 +173,9 @@ def read_framework_ids(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[
 
 
 def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
-    """Return the Marathon tasks whose framework id ZooKeeper has neither as the current nor as an abandoned one.
+    """Return the Marathon tasks whose framework id is unknown to ZooKeeper: it is neither current nor abandoned.
 
-    The result is empty if that cannot be determined.
+    The result is empty if ZooKeeper's ids cannot be determined.
     """
     marathons = [host_facts.mesos.marathon for host_facts in facts.values() if host_facts.mesos.marathon]
     tasks = list_marathon_tasks(cluster, facts)
@@ -180,9 +189,9 @@ def _find_forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers:
         return []
 
     if any(task.framework_id == current for task in tasks):
-        # ZooKeeper knows the current Marathon, so only the tasks on running agents count. A stopped agent may have
-        # missed the removal of an old framework. It stops that framework's tasks once it registers again, so they prove
-        # nothing.
+        # ZooKeeper knows the current Marathon, so ignore the tasks on stopped agents. A stopped agent may have missed
+        # the removal of an old framework, and will stop that framework's tasks when it registers again. Such tasks are
+        # no sign of lost data.
         tasks = [task for task in tasks if AGENT in facts[task.host].running]
     return [task for task in tasks if task.framework_id not in (current, *abandoned)]
 

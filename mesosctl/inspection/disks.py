@@ -21,12 +21,14 @@ from mesosctl.tasks.status import HostStatus
 FILLING = "disk-filling"
 """The id of the warning about a disk that is filling up."""
 MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
+"""The advice for a full disk."""
 
 
 def build_query(cluster: Cluster, host: Host) -> str:
     """Return the shell script that prints the free space of the file systems that a host's services write to.
 
-    An agent's MOUNT disks are not measured, because each belongs to one app, which may fill it on purpose.
+    An agent's data disks of the type MOUNT are not measured. Each such disk belongs to one app, which may fill it on
+    purpose.
     """
     folders = list_data_folders(cluster, host)
     has_docker = False
@@ -57,7 +59,8 @@ def find_full_disks(disks: Mapping[str, DiskSpace]) -> Iterator[Problem]:
 def find_warnings(cluster: Cluster, hosts: Iterable[HostStatus]) -> list[Problem]:
     """Return a warning for each disk that is filling up, but not full yet.
 
-    An agent already deletes dispensable files from such a disk, so the warning means that deleting them was not enough.
+    An agent deletes dispensable files by itself when a disk fills up. On an agent, the warning therefore means that
+    this was not enough.
     """
     problems = (problem for status in hosts for problem in find_problems(cluster, status).values())
     return merge_problems(problem for problem in problems if problem.id == FILLING)
@@ -72,7 +75,8 @@ def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
     for mount_point, space in status.disks.items():
         if space.is_full:
             problems[mount_point] = _make_full_problem(mount_point, space)
-        # FILLING means that the free space is close to the headroom, and SHORT that it is less.
+        # FILLING means that the free space is close to the headroom, and SHORT that it is below the headroom. At least
+        # the default headroom is assumed, so that hosts without an agent get a warning too.
         elif space.pressure(max(headroom, DEFAULT_HEADROOM)) in (Pressure.FILLING, Pressure.SHORT):
             problems[mount_point] = _make_filling_warning(host, mount_point, space, headroom)
     return problems

@@ -1,18 +1,14 @@
 """Works out the causes that `mesosctl doctor` reports for an unhealthy cluster, each with evidence and a fix.
 
-Its input is the hosts' facts, the findings of `mesosctl check`, and the result of `mesosctl status`. `doctor_run.py`
-collects these, and adds the causes that need further requests.
+The input is what each host has reported about itself (`facts`), the findings of `mesosctl check`, and the result of
+`mesosctl status`. `doctor_run.py` collects that input, and adds the causes that need further requests.
 
-Symptoms of another cause are not reported, such as a service that fails on a full disk, or a quorum that is lost
-because its hosts are unreachable. For that purpose, many functions here get `explained`: the hosts that already have a
-cause.
+A problem is not reported if it is only a symptom of another cause. For example, a service that fails on a full disk is
+not listed besides the disk. To filter out symptoms, many functions here get `explained_hosts`, the names of the hosts
+that already have a cause.
 
-Words used here:
-
-- component: a part of the stack that runs as a service, such as ZooKeeper or Marathon.
-- standing: what one host's service reports about itself. A component's "health" is the verdict on all its hosts.
-- disasters: ZooKeeper has lost its data or its quorum.
-- vault: the certificates and passwords of a secured cluster, as stored on this machine.
+A "component" is a service of the cluster, such as ZooKeeper or Marathon. `status.healths` has the overall health of
+each component. `host.standings` has what each service on one host reports about itself, by role.
 """
 
 from __future__ import annotations
@@ -62,9 +58,9 @@ CHECK_TITLES = {
     "names": "names do not resolve",
     "proxy": "the proxy refuses the login",
 }
-"""The ids of those findings of `mesosctl check` that stop a running cluster from working, with their titles.
+"""The titles of those findings of `mesosctl check` that stop a running cluster from working, by the finding's id.
 
-They are reported in this order.
+The findings are reported in this order.
 """
 DIAGNOSTIC_COMMANDS = {
     NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
@@ -72,11 +68,11 @@ DIAGNOSTIC_COMMANDS = {
     "ports": "`mesosctl exec --limit {hosts} ss -ltnp` shows what is listening",
     "unregistered": "`mesosctl logs mesos-agent --limit {hosts}` shows why",
 }
-"""Commands that help to investigate a cause which has no single fix, by the id of the cause."""
+"""For causes that have no single fix, a command that helps the operator to investigate. The key is the cause's id."""
 
 
 EXPIRES_SOON_TITLE = "certificate expires soon"
-"""The title of a cause that has not broken anything yet."""
+"""The title of the only cause here that has not broken anything yet."""
 
 
 def diagnose(
@@ -87,11 +83,12 @@ def diagnose(
     now: datetime | None = None,
     certificates: Mapping[str, str] | None = None,
 ) -> list[Problem]:
-    """Return the causes of a cluster's trouble. Those that explain others come first.
+    """Return the causes of a cluster's trouble. A cause that can lead to other causes is listed before them.
 
     `findings` come from `mesosctl check`. `certificates` has the PEM certificate that each host has installed.
     """
     now = now or datetime.now(UTC)
+    # `status.disasters` is not empty if ZooKeeper has lost its data or its quorum.
     zookeeper_losses = status.disasters or list(_find_emptied_zookeepers(cluster, facts))
     check_errors = list(_select_check_errors(findings))
     outdated_secrets = list(_find_outdated_secrets(cluster, facts))
@@ -109,8 +106,8 @@ def diagnose(
         *_check_zookeeper_paths(cluster, facts),
     ]
 
-    # Then come the services, on hosts without a cause so far. If ZooKeeper has lost its data or its quorum, all of
-    # these would be symptoms.
+    # Then come the failures of services, on the hosts that have no cause so far. They are skipped if ZooKeeper has lost
+    # its data or its quorum, because they would all be symptoms.
     if not status.disasters:
         causes += _check_services(status, find_faulty_hosts(causes))
         causes += _find_unregistered_agents(status, find_faulty_hosts(causes))
@@ -141,11 +138,12 @@ def describe_effects(status: ClusterStatus) -> list[str]:
 def fetch_installed_certificates(run: Run) -> dict[str, str]:
     """Return the certificate that is installed on each host, as PEM.
 
-    On a host that missed a renewal, it differs from this machine's copy.
+    If a host has missed a renewal, its certificate differs from the copy on this machine.
     """
     if not run.cluster.mesos.tls:
         return {}
     path = shlex.quote(f"{configuration_directory(run.cluster)}/certificate.pem")
+    # The shell function `tell KEY VALUE` sends a value back to mesosctl.
     answers = ask(run, "certificates", lambda host: f'tell pem "$(base64 -w 0 {path} 2>/dev/null)"\n')
     encoded = {name: answer.first("pem") for name, answer in answers.items()}
     return {name: base64.b64decode(text).decode(errors="replace") for name, text in encoded.items() if text}
@@ -162,7 +160,7 @@ def _with_command(cause: Problem) -> Problem:
 
 
 def _find_emptied_zookeepers(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a cause for ZooKeeper servers that have lost the data which they had."""
+    """Yield a cause for ZooKeeper servers whose data directory once had data, and is empty now."""
     is_data_left = any(get_server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in find_emptied_servers(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if is_data_left else "")
@@ -187,10 +185,11 @@ def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
 def _select_host_problems(
     status: ClusterStatus, explained: set[str], check_errors: Iterable[Problem]
 ) -> Iterator[Problem]:
-    """Yield the problems that `status` found on each host, such as services that keep exiting, but no symptoms.
+    """Yield the problems that `status` found on each host, such as services that keep exiting. Symptoms are left out:
 
-    A host with a full or missing disk reports only that. Any other host in `explained` reports nothing. A problem is
-    also omitted if it is a symptom of one of the `check_errors`, such as a port that is in use.
+    - On a host with a full or unmounted disk, only the disk's problem is reported.
+    - For any other host in `explained_hosts`, nothing is reported.
+    - A problem is omitted if one of the `check_errors` on the same host explains it, such as a port that is in use.
     """
     failed = {(check.id, name) for check in check_errors for name in check.hosts}
     for host in status.hosts:
@@ -199,8 +198,8 @@ def _select_host_problems(
             continue
 
         for problem in disk_problems or host.problems:
-            # Failed ACME orders, stored items that a server has set aside as unusable, and a stopped Docker engine
-            # explain nothing else on the host. So `work_causes.py` reports them at the end.
+            # Three problems are left to `work_causes.py`, which lists them last because they explain nothing else: a
+            # failed ACME order, stored data that a server has set aside as unusable, and a stopped Docker engine.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
             if not comes_last and (problem.symptom_of, host.host) not in failed:
                 yield problem
@@ -218,7 +217,11 @@ def _check_declared_certificates(cluster: Cluster, now: datetime) -> Iterator[Pr
 
 
 def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
-    """Yield the causes in the vault: expiring certificates, and unfinished changes of security."""
+    """Yield the causes in the vault, which holds a secured cluster's certificates and passwords on this machine.
+
+    The causes are expiring certificates, an unfinished switch to a secured cluster, and an unfinished password
+    rotation.
+    """
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
     expiries = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
@@ -263,7 +266,9 @@ def _check_expiry(expiry: datetime, host: str, fix: str, now: datetime) -> Probl
 
 
 def _check_ensemble_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a cause for each ZooKeeper server that is configured for other members than the inventory declares."""
+    """Yield a cause for each ZooKeeper server that has split from the ensemble, or whose zoo.cfg lists wrong
+    servers.
+    """
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
     split = {name: refusal for refusal in zookeeper_split.find_refusals(cluster, facts) for name in refusal.hosts}
 
@@ -279,10 +284,10 @@ def _check_ensemble_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
 
 
 def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a cause for each program that uses another path in ZooKeeper than the inventory declares.
+    """Yield a cause for each program whose path in ZooKeeper differs from the inventory.
 
-    That is the path at which a master or Marathon keeps its state, or at which an agent or Marathon looks for the
-    masters.
+    Two kinds of paths are checked. A master or Marathon keeps its state under one path. An agent or Marathon also looks
+    for the masters under a path.
     """
 
     def list_programs(role: Role) -> dict[str, ServiceConfiguration]:
@@ -293,7 +298,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
         return {name: program for name, program in programs.items() if program}
 
     title = "wrong path in ZooKeeper"
-    # `refusal` is the id of the safety check that `bootstrap` must be told to override.
+    # `bootstrap` refuses to change such a path, unless `--accept` gives the id of the safety check.
     for role, key, declared, refusal in (
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
@@ -311,7 +316,8 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
                     "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=title
                 )
 
-    # A path that some master really uses is accepted here, because that master has been reported above.
+    # If a master uses a wrong path, it has been reported above. Do not also report the programs that follow that
+    # master.
     known_paths = {"", cluster.mesos.zk_path, *(program.zk_path for program in list_programs(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in list_programs(role).items():
@@ -352,9 +358,10 @@ def _check_services(status: ClusterStatus, explained: set[str]) -> Iterator[Prob
 
 
 def _check_component_health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
-    """Yield a cause for each unhealthy component, unless one of its hosts or another component explains that."""
+    """Yield a cause for each unhealthy component, unless the trouble is explained by a host or by another component."""
     unreachable = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
+        # `component.probe` describes how `mesosctl status` queries the component and interprets the answers.
         health = status.healths.get(component.probe.summary_key)
         hosts = tuple(host.name for host in cluster.with_role(component.role))
         if not health or health.healthy or explained.intersection(hosts):
@@ -381,7 +388,9 @@ def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]
 
 
 def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
-    """Whether `health` is the masters' health, and they lack only agents whose hosts already have a cause."""
+    """Whether `health` is about the masters, and their only trouble is missing agents whose hosts already have a
+    cause.
+    """
     if not isinstance(health, MastersHealth):
         return False
     absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
@@ -390,9 +399,9 @@ def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -
 
 
 def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
-    """Yield a cause if a master has disconnected frameworks, whose tasks have no owner.
+    """Yield a cause if a master has disconnected frameworks, so that nobody manages those frameworks' tasks.
 
-    An unhealthy Marathon that is not subscribed does not count, because it is reported as a cause of its own.
+    A disconnected Marathon does not count if it is also unhealthy, because it is then reported as a cause of its own.
     """
     masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
     address = masters.address if isinstance(masters, MastersHealth) else "MASTER"

@@ -2,9 +2,6 @@
 
 A *cause* is a problem that keeps the cluster from being healthy, with its evidence and a fix. `examine` is the entry
 point. It starts with the causes from `doctor.py`, and adds the causes that the other modules of this package find.
-
-An *identity refusal* is a sign that this machine's inventory or secrets do not belong to these hosts. A *disaster* is
-the loss of ZooKeeper's data or quorum.
 """
 
 from __future__ import annotations
@@ -51,7 +48,7 @@ class Examination:
 
     status: ClusterStatus
     causes: tuple[Problem, ...]
-    """Why the cluster is unhealthy. The causes that explain others come first."""
+    """Why the cluster is unhealthy. A cause that can lead to other causes is listed before them."""
     probes: tuple[AgentProbe, ...]
     """The result of launching a test task on each agent."""
     ways: ClientWays = field(default_factory=ClientWays)
@@ -59,18 +56,19 @@ class Examination:
     old_proxy_tasks: Sequence[OutdatedTask] = ()
     """Tasks that still have old proxy settings.
 
-    They are not a fault of the cluster, and may not use the proxy at all.
+    They do not make the cluster unhealthy, because such a task might not use the proxy at all.
     """
     warnings: Sequence[Problem] = ()
     """Problems that will become causes if nothing is done. The cluster still counts as healthy."""
     overloaded: Sequence[OverloadedHost] = ()
-    """Hosts with a very high load, which can explain answers that came too late.
+    """Hosts with a very high load, which can explain why a request has timed out.
 
-    This is neither a cause nor a warning, because the load may pass in a minute.
+    A high load is neither a cause nor a warning, because it may pass in a minute.
     """
 
     @property
     def healthy(self) -> bool:
+        """Whether no cause was found, and `mesosctl status` has no complaint either."""
         return not self.causes and self.status.green
 
 
@@ -84,11 +82,13 @@ def examine(run: Run, *, probe: bool) -> Examination:
     cluster = run.cluster
     proxy.gather_proxy_facts(run)
     certificates = fetch_installed_certificates(run)
+    # `with_disasters` fills `status.disasters` if ZooKeeper has lost its data or its quorum.
     status = with_disasters(run, gather_status(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
 
-    # If the inventory does not describe these hosts, every other finding would be misleading.
+    # Look for signs that this machine's inventory or secrets do not belong to these hosts. If the inventory is wrong,
+    # every other finding would be misleading, so only the mismatch is reported.
     identity_refusals = identity.find_refusals(cluster, run.facts)
     if identity_refusals and control_machine.makes_status_misleading(identity_refusals[0]):
         refusal_causes = tuple(map(_convert_refusal, identity_refusals))
@@ -98,8 +98,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = diagnose(
         cluster, run.facts, run_fault_checks(cluster, run.facts, failures), status, certificates=certificates
     )
-    # Add details about unreachable agents from the master. After a refusal, that may be another cluster's master, so it
-    # is not asked.
+    # Ask the master for details about unreachable agents. Skip that after a mismatch, because the master may then
+    # belong to another cluster.
     if not identity_refusals:
         causes = lost_agents.explain(cluster, status, causes)
 
@@ -107,10 +107,12 @@ def examine(run: Run, *, probe: bool) -> Examination:
     may_probe = probe and not identity_refusals and not status.disasters
     probes = _run_agent_probes(run, status, causes) if may_probe else []
     client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
+    # The probes may find blocked ports that `diagnose` has reported too. Keep only the probes' more precise cause.
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
 
-    # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. An agent
-    # whose host has a new address is still registered at the old one, and must not be reported as unlisted too.
+    # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. They are
+    # omitted if some host has changed its address. That host's agent is still registered under the old address, and
+    # would look unlisted.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [
         *map(_convert_refusal, identity_refusals),
@@ -126,16 +128,21 @@ def examine(run: Run, *, probe: bool) -> Examination:
         *work_causes.find_failed_acme_orders(status),
     ]
     causes += client_results.find_causes(troubled_apps={app.id for app in status.troubled})
+
+    # Report stored data that a server could not use, stopped Docker engines, and agents that the master cannot reach.
     causes += work_causes.find_set_aside_items(status)
     causes += work_causes.find_stopped_docker_engines(cluster, run.facts, status)
     if not status.disasters:
         causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 
+    # Report persistent volumes that belong to a former Marathon, so that no app instance will get them again.
     orphans = orphaned_volumes.find_orphaned(cluster, run.facts, status)
     causes += orphans.list_causes()
     # Report stuck apps only if nothing else is broken, because they may be mere symptoms of any other cause.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
         causes += work_causes.find_stuck_apps(cluster, status, _find_crowded_out_apps(cluster, status))
+
+    # Report apps that a restore keeps stopped, blocked jobs, and other clusters that use this cluster's secrets.
     causes += work_causes.find_held_apps_and_jobs(status)
     causes += state_folder.find_clusters_sharing_secrets(cluster)
 
@@ -161,9 +168,9 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
 
 def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
-    """Return the ids of the apps that wait for resources which other tasks are using.
+    """Return the ids of the apps that are waiting because other tasks use the resources that they need.
 
-    The master is asked for this, because Marathon sees only the offers of free resources.
+    Only the master can tell this, because Marathon sees nothing but offers of free resources.
     """
     waiting = {app.id for app in status.troubled if app.cause == "resources"}
     if not waiting:
@@ -179,13 +186,13 @@ def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
 
 
 def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
-    """Return the names of the hosts of these causes, and also the names under which their agents register."""
+    """Return the names of the hosts that these causes affect, including the names under which their agents register."""
     names = {name for cause in causes for name in cause.hosts}
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
 def _convert_refusal(refusal: Problem) -> Problem:
-    """Return an identity refusal as a cause, with `doctor`'s id and title."""
+    """Return a mismatch between this machine and the hosts as a cause, with `doctor`'s id and title."""
     if refusal.id == authority.CLUSTER_SECRETS:
         return replace(refusal, id="secrets", title="missing secrets")
     return replace(refusal, id="identity", title="the inventory does not match the hosts")
@@ -200,7 +207,7 @@ def _run_agent_probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]
     faulty = find_faulty_hosts(causes)
     down = {host.host for host in status.hosts if host.failure}
     master_states = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
-    # A master that does not lead, or may be frozen, is not asked.
+    # Do not try the masters whose status shows that they do not lead. Some of them may be frozen, and never answer.
     non_leaders = {name for name, master in master_states.items() if master and not master.state.leads}
     masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | non_leaders]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]

@@ -1,7 +1,7 @@
-"""Warns about apps that got an empty persistent volume because their old one was lost.
+"""Warns about apps that got an empty persistent volume because their previous volume was lost.
 
-Marathon records each such loss. `mesosctl doctor` shows it as a warning for a week, and `mesosctl restore --app` uses
-the same description.
+Marathon records each such loss. `mesosctl doctor` shows the loss as a warning for a week, and `mesosctl restore --app`
+uses the same description.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ ID = "started-empty"
 WARNED_SECONDS = 7 * 86400
 """How long after a loss the warning is shown.
 
-The warning ends by itself, because an app such as a database replica may get its data back without a restore.
+The warning must expire, because some apps never need a restore. A database replica, for example, refills itself.
 """
 
 
@@ -36,6 +36,8 @@ def describe_loss(loss: LostVolume) -> str:
 
 def find_warnings(cluster: Cluster, status: ClusterStatus) -> list[Problem]:
     """Return a warning for each app that has recently lost a volume, and has not been restored since."""
+    # Marathon can only be asked if it has a leader, and ZooKeeper has lost neither its data nor its quorum
+    # (`disasters`).
     marathons = status.healths.get("marathon")
     if status.disasters or not (isinstance(marathons, MarathonHealth) and marathons.leaders):
         return []

@@ -1,7 +1,7 @@
 """Adds the largest persistent volumes to what `mesosctl doctor` reports about a disk that is filling up or full.
 
-`describe_troubled_disks` measures the volumes and makes a line of text for each such disk. `add_to` appends these lines
-to the problems.
+`describe_troubled_disks` measures the volumes and makes a line of text for each such disk. `add_to_problems` appends
+each line to the report of that disk.
 """
 
 from __future__ import annotations
@@ -23,15 +23,18 @@ from mesosctl.support.text import MAX_LISTED_NAMES, printable_line
 from mesosctl.tasks.status import HostStatus
 
 VolumeLines = Mapping[tuple[str, str], str]
-"""A line of text about each disk's largest volumes. The key is the host's name and the text of the disk's problem."""
+"""For each disk, a line of text about its largest volumes.
+
+A disk is identified by the host's name and the text of the disk's `Problem`, which includes the mount point.
+"""
 
 MAX_LISTED_VOLUMES = 3
 
 
 def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLines:
-    """Return a line about the largest volumes for each disk that has a problem.
+    """Return a line about the largest volumes for each disk that is filling up or full.
 
-    Only the agents with such a disk are asked, because measuring a volume reads all of its directories.
+    Only the agents with such a disk are asked, because measuring a volume means reading all of its directories.
     """
     # The problem of each troubled disk, by host name and then by mount point.
     troubled = {status.host: disks for status in hosts if (disks := find_problems(run.cluster, status))}
@@ -40,7 +43,8 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
     if not volumes:
         return {}
 
-    # Only the host knows the file system of a volume, because its path may lead through links and mounts.
+    # Ask each host on which file system each volume lies. The path does not tell, because it may lead through links and
+    # mounts.
     hosts_with_volumes = [run.cluster.host(name) for name in volumes]
     answers = ask(run, "volumes", lambda host: _build_mount_point_query(volumes[host.name]), hosts=hosts_with_volumes)
 
@@ -55,7 +59,10 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
 
 
 def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
-    """Return the problems, with the lines about their disks on the first few hosts appended to their text."""
+    """Return the problems, with the matching `lines` appended to their text.
+
+    One problem can cover many hosts. Only the lines of its first few hosts are appended.
+    """
     extended = []
     for problem in problems:
         about_disks = [lines[host, problem.text] for host in problem.hosts if (host, problem.text) in lines]
@@ -76,15 +83,17 @@ def describe_largest(volumes: Iterable[StoredVolume]) -> str:
 
 
 def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredVolume]]:
-    """Return the volumes of at least a megabyte, by host.
+    """Return the volumes that use at least a megabyte, by host name.
 
-    Errors are ignored, because `doctor` reports an agent that does not answer as a separate problem.
+    Errors are ignored. If an agent does not answer, `doctor` reports that as a separate problem.
     """
     volumes: dict[str, list[StoredVolume]] = {}
     if not agents:
         return volumes
 
     with suppress(MesosctlError), closing(ClusterApis(run.cluster, via_ssh=True)) as apis:
+        # `trash()` is the client for the agents' volumes, both live and destroyed. `holdings` lists them for each
+        # agent.
         for agent in apis.trash().holdings(agents, measure=True):
             if sizeable := [volume for volume in agent.volumes if (volume.used_bytes or 0) >= 2**20]:
                 volumes[agent.host] = sizeable
@@ -92,7 +101,10 @@ def _measure_volumes(run: Run, agents: Sequence[Host]) -> dict[str, list[StoredV
 
 
 def _build_mount_point_query(volumes: Sequence[StoredVolume]) -> str:
-    """Return the shell commands that print the index and the mount point of each volume."""
+    """Return the shell commands that report the index and the mount point of each volume.
+
+    The shell function `tell KEY VALUE` sends a value back to mesosctl.
+    """
     return "".join(
         f'tell mount_point "{index} $(timeout 10 df --output=target -- {shlex.quote(volume.path)} 2>&1 | sed 1d)"\n'
         for index, volume in enumerate(volumes)

@@ -36,7 +36,10 @@ LONGEST_AGE = 50 * 365 * 86400
 """The largest age for `--since`, in seconds. It is older than any log, but still leads to a time after 1970."""
 
 Since = datetime | timedelta
-"""The value of `--since`: a time, or an age. Each host applies an age to its own clock, which also dated its log."""
+"""The value of `--since`: a point in time, or an age.
+
+Each host subtracts an age from its own clock, because its log's timestamps come from that clock too.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,18 +47,18 @@ class LogLine:
     """A line of a log."""
 
     time: float
-    """Seconds since 1970; the time of the previous line if the line has none."""
+    """Seconds since 1970. A line without a timestamp gets the time of the previous line."""
     host: str
     text: str
     """The line without its time, with masked secrets."""
     follows: bool = False
-    """Whether the line continues the previous one."""
+    """Whether the line has no timestamp of its own, and so continues the previous line."""
 
 
 def find_component(name: str) -> Component:
-    """Return the component (ZooKeeper, Marathon and so on) whose service or role has this name, or its plural.
+    """Return the component (ZooKeeper, Marathon and so on) that has `name` as its service name or role.
 
-    Raises UsageError if there is none.
+    A plural such as `masters` is accepted too. Raises UsageError if there is no such component.
     """
     spellings = (name, name.removesuffix("s"))
     for component in COMPONENTS:
@@ -80,10 +83,11 @@ def parse_since(text: str) -> Since:
 
 
 class LogReader(PrintedValues):
-    """Parses the output of logs.sh on one host, and calls `take` with a `LogLine` for each line of a log.
+    """Parses the output of logs.sh on one host, and calls `on_line` with a `LogLine` for each line of a log.
 
-    The script prints such a line as `NONCE file TEXT` or `NONCE journal TEXT`, where `nonce` is a random word that
-    marks the script's own output. `mask` hides secrets in a line.
+    The script prints each log line as `NONCE file TEXT` or `NONCE journal TEXT`. The nonce is a random word that marks
+    the script's own output. The base class collects the script's other values, such as `zone`. `mask` hides secrets in
+    a line.
     """
 
     def __init__(self, host: str, nonce: str, mask: Callable[[str], str], take: Callable[[LogLine], None]) -> None:
@@ -127,7 +131,10 @@ def read_lines(run: Run, component: Component, *, count: int, since: Since | Non
 
 
 def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, count: int, since: Since | None) -> None:
-    """Call `take` with each new entry, one call at a time, until the run is interrupted."""
+    """Call `on_line` with the last `count` lines of each log, and then with each new line, until the user interrupts.
+
+    The calls come from several threads, but never overlap.
+    """
     lock = threading.Lock()
 
     def take_with_lock(entry: LogLine) -> None:
@@ -146,7 +153,7 @@ def _stream_logs(
     since: Since | None,
     follow: bool,
 ) -> None:
-    """Run logs.sh on the component's hosts in parallel, and call `take` with each line from those hosts' threads."""
+    """Run logs.sh on the component's hosts in parallel. Each host's thread calls `on_line` with each line."""
     body = render_script(
         "inspection/logs.sh",
         {

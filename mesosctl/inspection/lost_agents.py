@@ -27,7 +27,7 @@ from mesosctl.tasks.marathon.component import MarathonHealth
 from mesosctl.tasks.mesos.master import MastersHealth
 
 _NO_ANSWER = ("unreachable", "timeout")
-"""The SSH failures that a host without power causes.
+"""The ways in which SSH fails for a host that is switched off.
 
 A refused connection or a failed login is not among them, because it means that something answered.
 """
@@ -40,9 +40,9 @@ def format_restore_command(apps: Iterable[str]) -> str:
 
 
 def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
-    """Return the causes, with new evidence and advice for each unreachable host whose agent the master has lost too.
+    """Return the causes, with better evidence and advice for the hosts that neither SSH nor the master can reach.
 
-    Each such host gets a cause of its own. Nothing changes if the master cannot be asked.
+    Each such host gets a cause of its own. The causes are returned unchanged if the master cannot be asked.
     """
     silent = {host.host for host in status.hosts if host.failure and host.failure.cause in _NO_ANSWER}
     agents = [host for host in cluster.with_role(Role.AGENT) if host.name in silent]
@@ -62,7 +62,8 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
     fixes = {}
     for host in agents:
         hostnames = {*host.aliases, agent_hostname(cluster, host)}
-        apps = None  # the apps with volumes on the host; None if Marathon could not be asked
+        # The apps with volumes on the host, or None if Marathon could not be asked.
+        apps = None
         if residents is not None:
             apps = sorted({resident.app for resident in select_bound_to(residents, hostnames)})
         if _is_lost(host, hostnames, roster, has_volumes=bool(apps)):
@@ -75,8 +76,8 @@ def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) 
             evidence = f"{cause.text}\nthe master has lost its agent too, so the host is probably down or cut off"
             explained.append(replace(cause, hosts=(name,), text=evidence, fix=fixes[name]))
 
-        # Keep the original cause for its remaining hosts, or if it was not split at all. Hosts behind one bastion can
-        # share a cause, although the master has lost only some of them.
+        # One cause can cover several hosts, such as all hosts behind one bastion, and the master may have lost only
+        # some of them. Keep the original cause for the remaining hosts. Also keep a cause that names no hosts at all.
         others = tuple(name for name in cause.hosts if name not in lost)
         if others or not lost:
             explained.append(replace(cause, hosts=others))
@@ -96,15 +97,16 @@ def _list_residents(cluster: Cluster, status: ClusterStatus, apis: ClusterApis) 
 
 
 def _is_lost(host: Host, hostnames: Collection[str], roster: AgentRoster, *, has_volumes: bool) -> bool:
-    """Whether the host's agent was once connected to the master, and is not now.
+    """Whether the host's agent was once connected to the master, and is not connected now.
 
-    A host that has never joined is not lost. Its address in the inventory may simply be wrong.
+    The agent was once connected if the master's `roster` of agents lists it, or if the host has volumes of apps. A host
+    that has never joined is not lost. Its address in the inventory may simply be wrong.
     """
 
     def select_own(agents: Iterable[Agent]) -> list[Agent]:
         return [agent for agent in agents if is_agent_of_host(agent, host) or agent.hostname in hostnames]
 
-    # A drained (deactivated) agent is reported as not connected even while it is, so it does not count as lost.
+    # A drained (deactivated) agent always has `connected` false, even if it is reachable. So it never counts as lost.
     if any(agent.connected or agent.deactivated for agent in select_own(roster.registered)):
         return False
     return has_volumes or bool(select_own([*roster.registered, *roster.recovering, *roster.unreachable]))
