@@ -99,7 +99,7 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     """
     cluster = run.cluster
     # The number of receivers of each integration.
-    receivers = alertmanager.count_receivers(cluster)
+    receiver_counts = alertmanager.count_receivers(cluster)
     started = time.monotonic()
 
     def run_command(command: str) -> list[str]:
@@ -118,27 +118,29 @@ def _test_delivery(run: Run, host: Host) -> dict[str, str]:
     ask_prometheus = configuration.build_prometheus_request(cluster, "/api/v1/status/config")
     if not run_command(f"{ask_prometheus} | grep -oF {configuration.ALERTS_PASSWORD}"):
         fix = "run mesosctl bootstrap and mesosctl start-cluster"
-        return dict.fromkeys(receivers, f"{configuration.SERVICE} is not running, or lacks the receivers; {fix}")
+        return dict.fromkeys(receiver_counts, f"{configuration.SERVICE} is not running, or lacks the receivers; {fix}")
 
     before = fetch_counters()
     response: list[str] = []
     if before:  # no counters means that Alertmanager has not answered
         response = run_command(alertmanager.build_request(cluster, "/api/v2/alerts", _build_test_alert(cluster, host)))
     if not response or " 200 " not in response[0]:
-        return dict.fromkeys(receivers, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
+        return dict.fromkeys(receiver_counts, f"{alertmanager.SERVICE} does not answer; mesosctl bootstrap starts it")
 
     # For each integration: True if delivered, False if failed, and None while that is not known.
-    verdicts: dict[str, bool | None] = dict.fromkeys(receivers)
-    while None in verdicts.values() and time.monotonic() - started < DELIVERY_TIMEOUT and not run.report.interrupted:
+    outcomes: dict[str, bool | None] = dict.fromkeys(receiver_counts)
+    while None in outcomes.values() and time.monotonic() - started < DELIVERY_TIMEOUT and not run.report.interrupted:
         time.sleep(1)
         change = fetch_counters() - before
-        verdicts |= {
-            name: judge_delivery(change, name, receivers[name]) for name in receivers if verdicts[name] is None
+        outcomes |= {
+            name: judge_delivery(change, name, receiver_counts[name])
+            for name in receiver_counts
+            if outcomes[name] is None
         }
 
     # Read the errors that were logged since the test began, with a margin of five seconds.
     log = run_command(alertmanager.build_error_query(round(time.monotonic() - started) + 5))
-    return {name: _explain_result(name, delivered, log) for name, delivered in verdicts.items()}
+    return {name: _explain_result(name, delivered, log) for name, delivered in outcomes.items()}
 
 
 def _explain_result(integration: str, delivered: bool | None, log: list[str]) -> str:
@@ -161,7 +163,7 @@ def read_counters(lines: list[str]) -> Counters:
     return counters
 
 
-def judge_delivery(change: Counters, integration: str, receivers: int) -> bool | None:
+def judge_delivery(change: Counters, integration: str, receiver_count: int) -> bool | None:
     """Return whether all receivers of an integration have accepted the alert, or None if that is not known yet.
 
     `change` is how much the counters have grown since the alert was posted. The counters include other alerts, which
@@ -170,7 +172,7 @@ def judge_delivery(change: Counters, integration: str, receivers: int) -> bool |
     if change[integration, "notifications_failed"]:
         return False
     accepted = change[integration, "notification_requests"] - change[integration, "notification_requests_failed"]
-    return True if accepted >= max(receivers, change[integration, "notifications"]) else None
+    return True if accepted >= max(receiver_count, change[integration, "notifications"]) else None
 
 
 def _build_test_alert(cluster: Cluster, host: Host) -> str:

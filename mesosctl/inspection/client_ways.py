@@ -59,8 +59,10 @@ class ClientWays:
 
         if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
             # The client `command` stands for a task that runs outside of any container.
-            only_lookups = all((probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed)
-            fix = _HOST_LOOKUP_FIX if only_lookups else ""
+            only_host_lookups_fail = all(
+                (probe.client, probe.result) == ("command", NameResult.NO_NAME) for probe in failed
+            )
+            fix = _HOST_LOOKUP_FIX if only_host_lookups_fail else ""
             yield _make_problem("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names", fix)
 
         by_fault: dict[str, list[UrlProbe]] = {}

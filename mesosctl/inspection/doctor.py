@@ -183,7 +183,7 @@ def _select_check_errors(findings: Iterable[Problem]) -> Iterator[Problem]:
 
 
 def _select_host_problems(
-    status: ClusterStatus, explained: set[str], check_errors: Iterable[Problem]
+    status: ClusterStatus, explained_hosts: set[str], check_errors: Iterable[Problem]
 ) -> Iterator[Problem]:
     """Yield the problems that `status` found on each host, such as services that keep exiting. Symptoms are left out:
 
@@ -191,17 +191,17 @@ def _select_host_problems(
     - For any other host in `explained_hosts`, nothing is reported.
     - A problem is omitted if one of the `check_errors` on the same host explains it, such as a port that is in use.
     """
-    failed = {(check.id, name) for check in check_errors for name in check.hosts}
+    failed_checks = {(check.id, name) for check in check_errors for name in check.hosts}
     for host in status.hosts:
         disk_problems = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
-        if not disk_problems and host.host in explained:
+        if not disk_problems and host.host in explained_hosts:
             continue
 
         for problem in disk_problems or host.problems:
             # Three problems are left to `work_causes.py`, which lists them last because they explain nothing else: a
             # failed ACME order, stored data that a server has set aside as unusable, and a stopped Docker engine.
             comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
-            if not comes_last and (problem.symptom_of, host.host) not in failed:
+            if not comes_last and (problem.symptom_of, host.host) not in failed_checks:
                 yield problem
 
 
@@ -240,10 +240,10 @@ def _check_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
 
 
 def _check_installed_certificates(
-    certificates: Mapping[str, str], explained: set[str], now: datetime
+    certificates: Mapping[str, str], explained_hosts: set[str], now: datetime
 ) -> Iterator[Problem]:
     for name, pem in certificates.items():
-        if name not in explained:
+        if name not in explained_hosts:
             yield from _check_certificate(pem, name, BOOTSTRAP, now)
 
 
@@ -299,7 +299,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
     title = "wrong path in ZooKeeper"
     # `bootstrap` refuses to change such a path, unless `--accept` gives the id of the safety check.
-    for role, key, declared, refusal in (
+    for role, key, declared, check_id in (
         (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
         (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
     ):
@@ -308,7 +308,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
         most_agree = list(paths.values()).count(declared) > host_count / 2
         for name, path in paths.items():
             if path != declared:
-                fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
+                fix = f"`{BOOTSTRAP} --accept {check_id}` gives up what is stored at {path}"
                 # Unless most hosts use the declared path, it may be the inventory that is wrong.
                 if not most_agree:
                     fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
@@ -326,7 +326,7 @@ def _check_zookeeper_paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
                 yield Problem("zk-path", (name,), evidence, BOOTSTRAP, title=title)
 
 
-def _find_unregistered_agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _find_unregistered_agents(status: ClusterStatus, explained_hosts: set[str]) -> Iterator[Problem]:
     """Yield a cause for each agent that is running, but is not registered although a master leads."""
     masters = status.healths.get("masters")
     if not (isinstance(masters, MastersHealth) and masters.leaders):
@@ -334,15 +334,15 @@ def _find_unregistered_agents(status: ClusterStatus, explained: set[str]) -> Ite
 
     for host in status.hosts:
         standing = host.standings.get(Role.AGENT)
-        if standing and not standing.state.works and host.host not in explained:
+        if standing and not standing.state.works and host.host not in explained_hosts:
             evidence = f"it is running, but the leading master on {masters.leaders[0]} does not list it"
             yield Problem("unregistered", (host.host,), evidence, title="agent is not registered")
 
 
-def _check_services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _check_services(status: ClusterStatus, explained_hosts: set[str]) -> Iterator[Problem]:
     """Yield a cause for each service that is missing, stopped or disabled, on hosts without another cause."""
     for host in status.hosts:
-        if host.host in explained:
+        if host.host in explained_hosts:
             continue
         for service in host.services:
             if service.state == "missing":
@@ -357,16 +357,16 @@ def _check_services(status: ClusterStatus, explained: set[str]) -> Iterator[Prob
                 yield Problem("disabled", (host.host,), evidence, BOOTSTRAP, title=f"{service.name} is disabled")
 
 
-def _check_component_health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
+def _check_component_health(cluster: Cluster, status: ClusterStatus, explained_hosts: set[str]) -> Iterator[Problem]:
     """Yield a cause for each unhealthy component, unless the trouble is explained by a host or by another component."""
     unreachable = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
         # `component.probe` describes how `mesosctl status` queries the component and interprets the answers.
         health = status.healths.get(component.probe.summary_key)
         hosts = tuple(host.name for host in cluster.with_role(component.role))
-        if not health or health.healthy or explained.intersection(hosts):
+        if not health or health.healthy or explained_hosts.intersection(hosts):
             continue
-        if component.probe.is_symptom(health, status.healths) or _only_misses_agents(cluster, health, explained):
+        if component.probe.is_symptom(health, status.healths) or _only_misses_agents(cluster, health, explained_hosts):
             continue
 
         description = health.describe(unreachable)
@@ -387,13 +387,13 @@ def _find_healthy_hosts(component: Component, status: ClusterStatus) -> set[str]
     return {name for name, standing in standings.items() if standing and not component.probe.is_at_fault(standing)}
 
 
-def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
+def _only_misses_agents(cluster: Cluster, health: Health, explained_hosts: set[str]) -> bool:
     """Whether `health` is about the masters, and their only trouble is missing agents whose hosts already have a
     cause.
     """
     if not isinstance(health, MastersHealth):
         return False
-    absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
+    absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained_hosts]
     # Would the masters be healthy if those agents were registered?
     return replace(health, agents=health.agents + len(absent)).healthy
 
@@ -411,12 +411,12 @@ def _find_disconnected_frameworks(status: ClusterStatus) -> Iterator[Problem]:
         if not isinstance(state, MasterState):
             continue
 
-        ownerless = state.disconnected
+        unexplained_count = state.disconnected
         is_marathon_disconnected = marathons and not marathons.healthy and "marathon" not in (state.subscribed or ())
         if is_marathon_disconnected:
-            ownerless -= 1
+            unexplained_count -= 1
 
-        if ownerless > 0:
+        if unexplained_count > 0:
             evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
             fix = (
                 "start the framework again. Or end its tasks: for a Marathon that lost its state with `mesosctl "

@@ -89,10 +89,10 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
     # Look for signs that this machine's inventory or secrets do not belong to these hosts. If the inventory is wrong,
     # every other finding would be misleading, so only the mismatch is reported.
-    identity_refusals = identity.find_refusals(cluster, run.facts)
-    if identity_refusals and control_machine.makes_status_misleading(identity_refusals[0]):
-        refusal_causes = tuple(map(_convert_refusal, identity_refusals))
-        return Examination(ClusterStatus(hosts=()), refusal_causes, probes=())
+    mismatches = identity.find_refusals(cluster, run.facts)
+    if mismatches and control_machine.makes_status_misleading(mismatches[0]):
+        mismatch_causes = tuple(map(_convert_refusal, mismatches))
+        return Examination(ClusterStatus(hosts=()), mismatch_causes, probes=())
 
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(
@@ -100,11 +100,11 @@ def examine(run: Run, *, probe: bool) -> Examination:
     )
     # Ask the master for details about unreachable agents. Skip that after a mismatch, because the master may then
     # belong to another cluster.
-    if not identity_refusals:
+    if not mismatches:
         causes = lost_agents.explain(cluster, status, causes)
 
     # Test the cluster from end to end.
-    may_probe = probe and not identity_refusals and not status.disasters
+    may_probe = probe and not mismatches and not status.disasters
     probes = _run_agent_probes(run, status, causes) if may_probe else []
     client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
     # The probes may find blocked ports that `diagnose` has reported too. Keep only the probes' more precise cause.
@@ -115,7 +115,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # would look unlisted.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [
-        *map(_convert_refusal, identity_refusals),
+        *map(_convert_refusal, mismatches),
         *unlisted,
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
@@ -191,11 +191,11 @@ def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
-def _convert_refusal(refusal: Problem) -> Problem:
+def _convert_refusal(mismatch: Problem) -> Problem:
     """Return a mismatch between this machine and the hosts as a cause, with `doctor`'s id and title."""
-    if refusal.id == authority.CLUSTER_SECRETS:
-        return replace(refusal, id="secrets", title="missing secrets")
-    return replace(refusal, id="identity", title="the inventory does not match the hosts")
+    if mismatch.id == authority.CLUSTER_SECRETS:
+        return replace(mismatch, id="secrets", title="missing secrets")
+    return replace(mismatch, id="identity", title="the inventory does not match the hosts")
 
 
 def _run_agent_probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:

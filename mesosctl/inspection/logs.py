@@ -90,11 +90,11 @@ class LogReader(PrintedValues):
     a line.
     """
 
-    def __init__(self, host: str, nonce: str, mask: Callable[[str], str], take: Callable[[LogLine], None]) -> None:
+    def __init__(self, host: str, nonce: str, mask: Callable[[str], str], on_line: Callable[[LogLine], None]) -> None:
         super().__init__(nonce)
         self._host = host
         self._mask = mask
-        self._take = take
+        self._take = on_line
         self._last_timestamps = {"file": 0.0, "journal": 0.0}
         """The latest timestamp from each of the two sources, or 0 before the first."""
 
@@ -130,7 +130,9 @@ def read_lines(run: Run, component: Component, *, count: int, since: Since | Non
     return sorted(entries, key=lambda entry: entry.time)
 
 
-def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, count: int, since: Since | None) -> None:
+def follow(
+    run: Run, component: Component, on_line: Callable[[LogLine], None], *, count: int, since: Since | None
+) -> None:
     """Call `on_line` with the last `count` lines of each log, and then with each new line, until the user interrupts.
 
     The calls come from several threads, but never overlap.
@@ -139,7 +141,7 @@ def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, c
 
     def take_with_lock(entry: LogLine) -> None:
         with lock:
-            take(entry)
+            on_line(entry)
 
     _stream_logs(run, component, take_with_lock, count=count, since=since, follow=True)
 
@@ -147,14 +149,14 @@ def follow(run: Run, component: Component, take: Callable[[LogLine], None], *, c
 def _stream_logs(
     run: Run,
     component: Component,
-    take: Callable[[LogLine], None],
+    on_line: Callable[[LogLine], None],
     *,
     count: int,
     since: Since | None,
     follow: bool,
 ) -> None:
     """Run logs.sh on the component's hosts in parallel. Each host's thread calls `on_line` with each line."""
-    body = render_script(
+    script = render_script(
         "inspection/logs.sh",
         {
             "unit": component.service,
@@ -168,6 +170,6 @@ def _stream_logs(
 
     def read_host(host: Host) -> None:
         timeout = FOLLOW_TIMEOUT if follow else run.options.host_timeout
-        ask_one(run, host, body, lambda nonce: LogReader(host.name, nonce, run.mask, take), timeout=timeout)
+        ask_one(run, host, script, lambda nonce: LogReader(host.name, nonce, run.mask, on_line), timeout=timeout)
 
     run.on_hosts("logs", [host for host in run.alive if host.has(component.role)], read_host)
