@@ -1,8 +1,10 @@
 """Defines the `mesosctl keys` commands, which manage the SSH keys that mesosctl creates for a cluster.
 
-There are two keys. mesosctl logs in to the hosts with the operator's key, and the masters reach the other hosts with
-the nodes' key. This module only parses arguments and prints results. The work is done by the operations in
-`operations/access/keys.py`, and a "view" prints the plan and the result of an operation.
+There are two keys. mesosctl uses the *operator's key* to log in to the hosts. The masters use the *nodes' key* to reach
+the other hosts.
+
+This module only parses arguments and prints results. Each command passes an operation from `operations/access/keys.py`
+to `Session.perform`, together with a view object that prints the operation's plan and result.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from mesosctl.operations.base import Plan
 from mesosctl.support.text import host_list
 
 HOST_LIST_WIDTH = 60
-"""The most characters that a list of host names may take in a message."""
+"""The maximum length, in characters, of a list of host names in a message."""
 ignored_yes_option = click.option(
     "-y", "--yes", is_flag=True, expose_value=False, help="For scripts; nothing is asked anyway."
 )
@@ -87,8 +89,8 @@ class KeyRotationView(ReportView[Plan, RotatedKeys]):
         failed = host_list(report.failures, HOST_LIST_WIDTH)
         are_new_keys_in_use = outcome.adopted
         if are_new_keys_in_use:
-            # KEY_ACCEPTED means that a host still has an old key in a line of authorized_keys that mesosctl does not
-            # manage, and will not delete.
+            # mesosctl deletes only the lines of authorized_keys that it has written itself. The failure KEY_ACCEPTED
+            # means that some other line on the host still has an old key.
             only_unmanaged_lines_remain = all(failure.cause == KEY_ACCEPTED for failure in report.failures.values())
             last_step = "delete those lines, and check with" if only_unmanaged_lines_remain else "run"
             self.session.warn(

@@ -1,8 +1,10 @@
 """Defines `mesosctl secure`, which turns on passwords and TLS in a cluster, or rotates its certificates and passwords.
 
-The command does one of three things (`SecureChange`). It turns security on, it rotates with `--rotate`, or it merely
-does what `mesosctl bootstrap` does, if the inventory already has `secure: true`. The outcome is a `Rotated` in all
-three cases.
+The command does one of three things (`SecureChange`):
+
+- TURN_ON: secure a cluster that is not secured yet.
+- ROTATE: replace the certificates and passwords of a secured cluster. This needs `--rotate`.
+- BOOTSTRAP: the inventory already has `secure: true`, so only apply the inventory, like `mesosctl bootstrap`.
 
 This module only parses arguments and prints results. The work is done in `operations/access/secure.py`.
 """
@@ -89,7 +91,7 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         _describe_plan(self.cluster, self.change, plan)
 
     def show_result(self, plan: SecurePlan, outcome: Rotated | None) -> None:
-        """Print how to continue a paused rotation, or else the result, how to log in, and the next step."""
+        """Print the result, how to log in, and the next step. For a paused rotation, print only how to continue."""
         if outcome and outcome.is_paused:
             for line in format_pause_message(self.cluster, "secure --rotate"):
                 echo(line, wrap=True)
@@ -124,9 +126,9 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         return fields
 
     def _get_report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
-        """Return the report of what has changed on the hosts, or None.
+        """Return the report of what has changed on the hosts, or None if there is no single report.
 
-        Only a plain bootstrap has a single report. Turning security on and rotating take several runs over the hosts.
+        Only BOOTSTRAP has a single report. TURN_ON and ROTATE make several passes over the hosts.
         """
         return get_final_report(plan, outcome) if self.change is SecureChange.BOOTSTRAP else None
 
@@ -139,8 +141,8 @@ def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> 
         if unrotated := list_unrotated_passwords(cluster):
             echo(f"These will stay valid; replace them yourself: {', '.join(unrotated)}", wrap=True)
         echo("Services will restart one at a time, three times. Tasks will keep running.", wrap=True)
-        # Some distributions of Mesos cannot accept a user's old and new password at the same time. Their tasks cannot
-        # start during the second of the three rounds of restarts.
+        # Some distributions of Mesos cannot accept a user's old and new password at the same time. With such a
+        # distribution, no task can start during the second of the three rounds of restarts.
         if not cluster.can(Capability.TWO_PASSWORDS):
             echo(
                 f"{cluster.mesos_kind.value} accepts one password a login, so no task will start in the second round.",
@@ -149,7 +151,7 @@ def _describe_plan(cluster: Cluster, change: SecureChange, plan: SecurePlan) -> 
     elif change is SecureChange.TURN_ON:
         echo(f"\n{cluster.path.name}: secure: true", wrap=True)
 
-    # Security is being turned on in a cluster whose masters have already been started.
+    # `is_running` is set only if security is being turned on and the masters have already been started.
     if plan.is_running:
         echo("Services will restart one at a time, twice (ZooKeeper up to three times).", wrap=True)
         echo("Tasks will keep running.", wrap=True)

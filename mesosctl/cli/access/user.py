@@ -1,8 +1,11 @@
 """Defines `mesosctl user add`, `remove` and `list`, which manage the accounts of people and CI jobs.
 
-An account, which the help calls a "login", is valid for Marathon, the masters and the web UI of a secured cluster. This
-module only parses arguments and prints results. Each command that changes something hands an operation from
-`operations/access/users.py` to the session, together with a "view" that prints its plan and its outcome.
+An account is valid for Marathon, the masters and the web UI of a secured cluster. The help texts call an account a
+"login". Its *level* (admin, deploy or read) decides what the account may do.
+
+This module only parses arguments and prints results. `add` and `remove` pass an operation from
+`operations/access/users.py` to `Session.perform`, together with a view object that prints the operation's plan and
+outcome.
 """
 
 from __future__ import annotations
@@ -39,7 +42,7 @@ from mesosctl.support.text import host_list
 from mesosctl.transport.route import Routes, Way
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
-"""The options for connecting to the hosts, without those that make no sense for these commands."""
+"""The options for connecting to the hosts, such as --parallel and --ask-password."""
 
 
 @click.group(short_help="Add, remove and list the logins of people and CI jobs.")
@@ -86,7 +89,7 @@ def add(
 
 
 class UserView(ClusterView[UserPlan, Outcome]):
-    """The exit code and the JSON or YAML document that `user add` and `user remove` have in common."""
+    """The base of the views for `user add` and `user remove`. It provides the exit code and the JSON or YAML output."""
 
     def exit_code(self, plan: UserPlan, outcome: Outcome | None) -> ExitCode:
         report = get_final_report(plan, outcome)
@@ -104,11 +107,11 @@ class AddUserView(UserView):
     """Prints the plan and the result of `user add`."""
 
     generated_password: str | None
-    """The password to show to the operator, or None if they have supplied it themselves."""
+    """The password to show to the operator, or None if the operator has supplied a password."""
 
     def show_plan(self, plan: UserPlan, *, dry_run: bool) -> None:
         name = plan.user.name
-        # The plan asks a question only if it replaces an existing user.
+        # `plan.question` is the confirmation prompt. There is a prompt only if an existing user is replaced.
         if plan.question:
             rights = _describe_rights(plan.user)
             echo(f"{name} will get a new password and the level {rights}. The old one will stop working.")
@@ -208,10 +211,10 @@ def _list_marathon_urls(cluster: Cluster) -> list[str]:
 
 
 def _show_connection_instructions(cluster: Cluster, name: str, password: str | None) -> None:
-    """Print the shell commands with which a new user sets up a machine that has neither the inventory nor SSH access.
+    """Print the shell commands that set up a new user's machine, which needs neither the inventory nor SSH access.
 
-    They save the CA's certificate, and set the variables for the user, the password and Marathon's address. `password`
-    is None if it should not be shown.
+    The commands save the CA's certificate, and set environment variables for the user, the password and Marathon's
+    address. `password` is None if the password should not be shown.
     """
     marathons = _list_marathon_urls(cluster)
     masters = endpoints.list_master_urls(cluster)
@@ -240,7 +243,10 @@ def _show_connection_instructions(cluster: Cluster, name: str, password: str | N
 
 
 def _show_failures(report: Report, consequence: str, command: str) -> None:
-    """Print the hosts that a change has not reached, the `consequence` of that, and the `command` that finishes it."""
+    """Print the hosts on which the change has failed.
+
+    `consequence` says what that means for the user, and `command` is the command that finishes the change.
+    """
     for name, failure in report.failures.items():
         echo(f"{name}: {failure.cause}: {failure.message}", err=True)
     if report.failures or report.interrupted:

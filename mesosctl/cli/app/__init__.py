@@ -1,7 +1,7 @@
 """Defines the command group `mesosctl app`, for the apps and pods on the cluster's Marathon.
 
-The module of each subcommand is imported only when that command is run. Startup time matters, because scripts run `app
-list` and `app show` in loops.
+The module of each subcommand is imported only when that command is run. Startup time matters, because scripts run
+commands such as `app list` in loops.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ COMMANDS = {
     "logs": "logs:logs",
     "exec": "exec:exec_",
 }
-"""The `module:attribute` in this package that defines each subcommand."""
+"""For each subcommand, where this package defines it, as `module:attribute`."""
 FOREIGN_COMMANDS = {
     **dict.fromkeys(("delete", "remove", "rm", "down"), "destroy"),
     **dict.fromkeys(("create", "deploy", "up"), "apply"),
@@ -38,11 +38,11 @@ FOREIGN_COMMANDS = {
     "stop": "scale ID 0",
     "undo": "rollback",
 }
-"""Commands that users know from kubectl, Docker or Compose, each with our equivalent, which is suggested instead."""
+"""For commands that users know from kubectl, Docker or Compose, the equivalent that our error message suggests."""
 
 
 class _LazyCommands(Mapping[str, click.Command]):
-    """The subcommands by name. Looking one up imports its module."""
+    """The subcommands by name. A subcommand's module is imported when its name is looked up."""
 
     def __getitem__(self, name: str) -> click.Command:
         module, _, attribute = COMMANDS[name].partition(":")

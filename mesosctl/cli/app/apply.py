@@ -3,8 +3,9 @@
 If the new versions do not work, the change is rolled back. This module only parses arguments and prints the plan and
 the results, in `ApplyView`. The work is done in `operations/apps/apply.py`.
 
-Marathon judges the files in a dry run first. Its *verdict* is a list of *findings*: errors, probable mistakes and
-warnings. `--accept` overrides a probable mistake, and the command gets those ids as `accepted`.
+Before anything changes, Marathon validates the files in a dry run. The result is `plan.verdict`, which lists
+*findings*: errors, probable mistakes and warnings. The user can override a probable mistake with `--accept ID`, and the
+command gets these ids as `accepted`.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ def apply(
 
 
 class ApplyView(AppsView[ApplyPlan]):
-    """Prints the plan and the progress of `app apply`. The jobs in the files are printed by a separate view."""
+    """Prints the plan and the progress of `app apply`. It delegates the jobs in the files to an `ApplyJobsView`."""
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__(quiet=quiet)
@@ -93,7 +94,9 @@ class ApplyView(AppsView[ApplyPlan]):
         super().show_event(event)
 
     def document(self, plan: ApplyPlan | None, outcome: AppsOutcome | None) -> Fields:
-        """Return the fields for --output: those of the apps, plus the jobs and Marathon's findings about them."""
+        """Return the fields for --output. Besides the apps' fields, these are the jobs and Marathon's findings about
+        jobs.
+        """
         document = super().document(plan, outcome)
         if plan and plan.jobs:
             document["jobs"] = self._jobs.document(plan.jobs, outcome=None)["jobs"]
@@ -101,8 +104,9 @@ class ApplyView(AppsView[ApplyPlan]):
         return document
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
-        """Print what happens to each group, app and pod, and mention it if `--prune` has found nothing to destroy."""
+        """Print what happens to each group, app and pod. Also say so if `--prune` has found nothing to destroy."""
         for group in plan.groups:
+            # `will(dry_run)` is the word "will", or "would" in a dry run.
             echo(f"the group {group.id} {will(dry_run)} {_describe_group_change(group)}", escape=True)
         super().show_changes(plan, dry_run=dry_run)
         if plan.pruned_groups and not plan.select_changes(ChangeKind.DESTROY):
@@ -111,7 +115,8 @@ class ApplyView(AppsView[ApplyPlan]):
     def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print what happens to one app or pod, with a diff in a dry run.
 
-        Always returns True, which tells the base class to list the consequences that Marathon predicts below that.
+        Always returns True. The base class then goes on to print the consequences that Marathon predicts for the
+        change.
         """
         subject = f"{change.id} {will(dry_run)} be"
         match change.kind:

@@ -1,11 +1,14 @@
 """Defines `mesosctl app update`, `scale`, `restart` and `kill`, which each change one app or pod, and `app wait`.
 
-Each command builds an operation from `operations/apps`, and runs it with a "view" that prints its plan and its
-progress. A view's `show_change` prints what happens to the app, and returns True if the consequences that Marathon
-predicts should be listed below that. `build_app_fields` adds fields to the app's entry in the JSON or YAML output.
+Each command builds an operation from `operations/apps`, and runs it with a *view*, an object that prints the plan and
+the progress. The views here override two methods. `show_change` prints what happens to the app. If it returns True, the
+base class also prints the consequences that Marathon predicts. `build_app_fields` adds fields to the app's entry in the
+JSON or YAML output.
 
-`accepted` has the ids of the probable mistakes that the user overrides with `--accept`. None of these commands asks for
-confirmation. `needless_yes_option` lets a script pass `--yes` anyway, and ignores it.
+Marathon rejects a change that looks like a mistake, unless the user overrides that with `--accept ID`. The commands get
+these ids as `accepted`.
+
+None of these commands asks for confirmation. `ignored_yes_option` lets a script pass `--yes` anyway.
 """
 
 from __future__ import annotations
@@ -179,5 +182,6 @@ class UpdateView(AppsView[UpdatePlan]):
 def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed: all instances are running, and healthy if they have health checks."""
     view = AppsView[AppsPlan](quiet=quiet)
-    # `quiet=True` only omits the line that names the cluster, since this command changes nothing.
+    # The view obeys the user's --quiet. `quiet=True` here only omits the line that names the cluster, which is needed
+    # only by commands that change something.
     return perform_on_marathon(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)

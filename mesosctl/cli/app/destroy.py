@@ -50,9 +50,9 @@ class DestroyView(AppsView[DestroyPlan]):
     """Prints the plan of `app destroy`, and adds the ids of the groups to the JSON or YAML output."""
 
     def show_changes(self, plan: DestroyPlan, *, dry_run: bool) -> None:
-        """Print each app and pod that is destroyed, with the consequences that Marathon predicts (its `verdict`).
+        """Print each app and pod that will be destroyed, and the consequences that Marathon predicts (`plan.verdict`).
 
-        If the groups to destroy contain no app or pod, the groups themselves are printed.
+        If the user destroys groups that contain no app or pod, print the groups instead.
         """
         if dry_run or not self.quiet:
             app_ids = [change.id for change in plan.changes]

@@ -87,6 +87,7 @@ def exec_(
         return error.code
     except MesosctlError as error:
         if not isinstance(error, UsageError):
-            # Use 125 for mesosctl's own failures, because its usual codes 1 to 4 could be mistaken for the command's.
+            # Exit with 125 if mesosctl itself has failed. mesosctl's usual exit codes, 1 to 4, could be mistaken for
+            # the exit code of the remote command.
             error.exit_code = ExitCode.NOT_EXECUTED
         raise

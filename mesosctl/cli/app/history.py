@@ -1,7 +1,7 @@
 """Defines `mesosctl app history`, which lists the versions of an app or pod and the events of its instances.
 
-It prints two tables: one of who changed what in each version, and one of other events, such as crashes. The data come
-from `inspection/apps/history.py`.
+The command prints two tables. The first shows who changed what in each version, and the second shows other events, such
+as crashes. The data come from `inspection/apps/history.py`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 MAX_LINES_PER_VERSION = 5
-"""The most lines of changed fields that the table shows for one version."""
+"""The maximum number of lines that the table uses for the changed fields of one version."""
 
 
 @click.command(short_help="List an app's versions, who changed what, and its recent crashes.")
@@ -55,8 +55,10 @@ def _show_history(past: AppPast) -> None:
 
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
-    """Yield the table rows of one version. The first has all columns, and each further row only a changed field."""
-    # `now` is the field's value in the preceding version, and `wanted` its value in this one.
+    """Yield the table rows of one version. The first row fills all columns, and each further row has one changed
+    field.
+    """
+    # `change.now` is the field's value in the preceding version, and `change.wanted` is its value in this version.
     lines = [
         f"{change.field}: {' → '.join(format_old_and_new(change.now, change.wanted))}" for change in version.differences
     ]
@@ -80,7 +82,7 @@ def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
 
 
 def _make_document(past: AppPast) -> dict[str, object]:
-    """Return the JSON or YAML output. It lists the changed fields without their values, which may be secrets."""
+    """Return the JSON or YAML output. It names the changed fields, but omits their values, which may be secrets."""
     versions = [
         {
             "version": version.version,

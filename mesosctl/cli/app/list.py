@@ -1,6 +1,7 @@
 """Defines `mesosctl app list`, which prints a table of the apps and pods, and why any of them is not running properly.
 
-With `--output json` or `yaml`, it prints `apps` as Marathon returns them, and `pods` with Marathon's status of each.
+With `--output json` or `yaml`, the output has two lists. `apps` has the apps as Marathon returns them, and `pods` has
+Marathon's status of each pod.
 """
 
 from __future__ import annotations
@@ -57,15 +58,16 @@ def _show_apps(apps: Sequence[ListedApp]) -> None:
 
 
 def _make_row(app: ListedApp) -> tuple[str, ...]:
-    """Return an app's cells for the columns of `_HEADING`. HEALTHY is `-` for an app without health checks."""
+    """Return an app's cells for the columns of `_HEADING`."""
     state = app.state
+    # `state.wanted` is the desired number of instances, and `state.checked` tells whether the app has health checks.
     healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
     instances = f"{state.running}/{state.wanted}"
     return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
 
 
 def _make_note(app: ListedApp) -> str:
-    """Return the line that says what is wrong with an app (`cause`), or else how far its deployment is."""
+    """Return a line that says what is wrong with an app (`state.cause`), or else how far its deployment has got."""
     state = app.state
     old = f" ({plural(state.outdated, 'old instance')} still running)" if state.outdated else ""
     return f"{state.id}: {state.cause or state.progress}{old}"

@@ -1,7 +1,7 @@
 """Defines `mesosctl app logs`, which prints and follows the output of the instances of an app or pod.
 
-`inspection/apps/log_stream.py` reads the lines. This module prints them, with a coloured label for each instance where
-several could be confused.
+`inspection/apps/log_stream.py` reads the lines, and this module prints them. If the lines of several instances could be
+confused, each line gets a coloured label that names its instance.
 """
 
 from __future__ import annotations
@@ -67,8 +67,9 @@ def logs(
     else:
         names = STREAMS
 
+    # Make the id absolute: `web` becomes `/web`.
     id = absolute(id)
-    # If the app does not exist, `suggesting` adds similar ids to the error.
+    # If the app does not exist, `suggesting` adds the ids of similar apps to the error.
     with suggesting(connection, id):
         stream = LogStream(connection.open_logs(agent_user), id, names, instance or "", follows=follow)
     if stream.is_empty and not follow:
@@ -84,10 +85,10 @@ def logs(
 
 
 def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
-    """Print lines of output and any errors in reading them.
+    """Print the tasks' lines, and any errors that occurred while reading them.
 
-    By default two files are read, stdout (number 0) and stderr (number 1). The lines of the second go to our own
-    standard error.
+    By default two files of each task are read: stdout has the `file_number` 0, and stderr has 1. Lines from stderr go
+    to our own standard error.
     """
     for item in items:
         if isinstance(item, MesosctlError):
@@ -99,7 +100,10 @@ def _print_lines(items: Iterable[LogLines | MesosctlError]) -> None:
 
 
 def _make_label(lines: LogLines) -> str:
-    """Return the prefix that identifies a task. It is red for a crashed task, and otherwise coloured by the id."""
+    """Return the prefix that identifies a task's lines.
+
+    The prefix is red if the task has crashed. Otherwise its colour depends on the task's id.
+    """
     source = lines.source
     task_id = source.task.task
     colour = "red" if source.crashed else COLOURS[sum(task_id.encode()) % len(COLOURS)]

@@ -1,8 +1,8 @@
 """The click options that the `mesosctl app` commands share, as decorators.
 
 Three decorators build on each other. `waiting_options` is for any command that waits for a deployment.
-`deployment_options` is for a command that also starts the deployment. `release_options` is for a command that deploys
-new instances, which may fail (a *release*).
+`deployment_options` is for a command that also starts the deployment. `release_options` is for a *release*: a
+deployment that starts new instances, and fails if they do not work.
 """
 
 from __future__ import annotations
@@ -52,8 +52,8 @@ _wait_option = click.option(
 def waiting_options(function: Function) -> Function:
     """Add --timeout, --quiet and the options that select a Marathon.
 
-    The command gets them as `options: WaitOptions`, `quiet` and `connection`. The `WaitOptions` also include --wait,
-    --patience and --stable, if `deployment_options` or `release_options` has added those.
+    The command gets them as `options: WaitOptions`, `quiet` and `connection`. If `deployment_options` or
+    `release_options` has added --wait, --patience or --stable, their values go into `WaitOptions` too.
     """
 
     @functools.wraps(function)

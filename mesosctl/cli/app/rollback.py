@@ -1,8 +1,8 @@
 """Defines `mesosctl app rollback`, which returns to an earlier version, and `app cancel`, which undoes a deployment.
 
-This module only parses arguments and prints the plan and the result, in a "view" for each command. A view's
-`show_change` returns True if the consequences that Marathon predicts should be listed below the change. The work is
-done in `operations/apps/rollback.py`.
+The work is done in `operations/apps/rollback.py`. This module only parses arguments, and has a *view* class for each
+command that prints the plan and the result. If a view's `show_change` returns True, the base class also prints the
+consequences that Marathon predicts for the change.
 """
 
 from __future__ import annotations
@@ -110,7 +110,7 @@ class CancelView(AppsView[CancelPlan]):
         super().__init__(quiet=quiet)
         self._suggest = suggest
         self._abandoned: str | None = None
-        """The id of the deployment if it is stopped without being undone (`--keep`)."""
+        """With `--keep`, the id of the deployment that is stopped without being undone. Otherwise None."""
 
     def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
         self._abandoned = plan.deployment if plan.keeps else None

@@ -65,16 +65,19 @@ def run(
     definitions = read_definitions_to_run(files, id=id, instances=instances, cmd=cmd, image=image, port=port)
     operation = RunApps(definitions=definitions, options=options, force=force, accepted=accepted, container_port=port)
 
-    # With a definition from a file, or with --port, the port of the program is known.
+    # The hint is needed only if mesosctl does not know on which port the program listens. A definition file or --port
+    # says so.
     port_hint = "" if files or port else _make_port_hint(cmd, image)
     view = RunView(quiet=quiet, port_hint=port_hint)
     return perform_on_marathon(operation, view, connection, dry_run=dry_run, quiet=quiet)
 
 
 def _make_port_hint(cmd: str | None, image: str | None) -> str:
-    """Return the caveat to print below the app's address: it works only if the program listens on the assigned port.
+    """Return a caveat for the app's printed address: the address works only if the program listens on the assigned
+    port.
 
-    Returns "" if the command mentions `PORT`, since it then evidently uses the assigned port.
+    Marathon assigns that port, and passes it in $PORT0. Return "" if `cmd` contains `PORT`, since the command then
+    evidently uses the variable.
     """
     if cmd and "PORT" in cmd:
         return ""
@@ -90,8 +93,8 @@ class RunView(AppsView[ReleasePlan]):
 
     def show_change(self, plan: ReleasePlan, change: SpecChange, *, dry_run: bool) -> bool:
         """Print whether an app or pod is created or already exists, and return whether a line was printed."""
-        # If any of the apps exists with a different definition, the whole command is refused. Its error message shows
-        # the differences, so nothing is printed here.
+        # If any app exists with a different definition, the whole command is refused. The error message shows the
+        # differences, so nothing is printed here.
         if plan.select_changes(ChangeKind.UPDATE):
             return False
         if change.kind is ChangeKind.CREATE:
@@ -101,6 +104,7 @@ class RunView(AppsView[ReleasePlan]):
         return True
 
     def show_outcome(self, plan: ReleasePlan, outcome: AppsOutcome) -> None:
-        # The outcome is empty if the command did not wait. Then no address was printed either.
+        # `outcome` has a report for each app, and is empty with --no-wait. No address was printed in that case, so the
+        # hint is not needed.
         if outcome and self._port_hint:
             self.show_unless_quiet(f"  ({self._port_hint})")

@@ -33,8 +33,8 @@ STATUS_COLOURS = {
 }
 """The colour for each status of an app.
 
-`unserved` means that its instances run, but its URL or VIP does not work. `unsettled` means that it is not ready, for
-no known reason.
+`unserved` means that the app's instances run, but the app's URL or virtual IP does not work. `unsettled` means that the
+app is not ready, for no known reason.
 """
 
 
@@ -46,7 +46,8 @@ no known reason.
 def show(id: str, version: str | None, output: str, connection: ClusterConnection) -> None:
     """Show an app or a pod: its URLs, its instances and their addresses, what is wrong and why, and its definition."""
     if version is None:
-        # Only the text shows the last output of a failing instance, which takes a request to its agent.
+        # Fetching the last output of a failing instance costs a request to its agent. JSON and YAML do not include that
+        # output, so fetch it only for text.
         details = fetch_details(connection, id, with_output=output == "text")
         render(details, output, text=_show_details, document=_make_document)
     elif version == "all":
@@ -82,7 +83,8 @@ def _show_details(app: AppDetails) -> None:
         echo(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)", escape=True)
     for line in format_access_warnings(app.access):
         echo(line, escape=True, colour="yellow")
-    # The app is labelled as a single instance, but Marathon would replace it while its host is unreachable.
+    # The app's label says that only one instance may ever run. But if that instance's host became unreachable, Marathon
+    # would start a second instance.
     if app.may_run_twice:
         echo(f"warning: {MAY_RUN_TWICE}; {NEVER_TWICE}", escape=True, colour="yellow")
 
@@ -96,15 +98,16 @@ def _show_details(app: AppDetails) -> None:
 
 
 def _show_deployments_and_problems(app: AppDetails) -> None:
-    """Print the app's deployments in progress, why it is not running properly, and its last failure with its output."""
+    """Print the app's running deployments, why the app is not working, and its last failure with that task's output."""
     state = app.state
-    # `cause` says why the app is not running properly. It is printed below, so do not repeat it as the progress.
+    # `state.cause` says why the app is not running properly, and is printed below. Omit the progress if it has the same
+    # text.
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
         echo(f"deployment {id}{progress}", escape=True)
 
-    # Only mesosctl's own Marathon gives a diagnosis. With any other, a cause is always about instances that are waiting
-    # in the launch queue.
+    # mesosctl ships its own Marathon, and only that Marathon reports a `diagnosis`. With any other Marathon, the cause
+    # is always that instances are waiting in the launch queue.
     cause_is_waiting = state.status == "waiting" or not state.diagnosis
     if state.cause and state.waiting and cause_is_waiting:
         echo(f"{state.waiting.count} waiting: {state.cause}", escape=True, colour="yellow")
@@ -121,7 +124,7 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
 
 
 def _show_instances(app: AppDetails) -> None:
-    """Print the table of the app's instances, except those that have been replaced and are listed separately."""
+    """Print the table of the app's instances, without those that `_show_replaced_tasks` lists."""
     replaced = {task.id for task in app.replaced}
     instances = [instance for instance in app.state.instances if instance.task not in replaced]
     if not instances:
@@ -139,7 +142,7 @@ def _show_instances(app: AppDetails) -> None:
 
 
 def _show_replaced_tasks(app: AppDetails) -> None:
-    """Print the tasks that Marathon has replaced because their host is unreachable, but that may still be running."""
+    """Print the tasks that Marathon has replaced because their host is unreachable. They may still be running there."""
     if not app.replaced:
         return
     echo()

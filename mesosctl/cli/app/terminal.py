@@ -1,7 +1,7 @@
 """Connects this process's standard streams, or its terminal, to a command that runs inside a task's container.
 
-`mesosctl app exec` uses this. A "session" (`clients/task_session.py`) is the connection to that remote command. This
-module feeds it with input, changes of the window size and Ctrl-C, and prints its output.
+`mesosctl app exec` uses this module. A *session* (`clients/task_session.py`) is the connection to the remote command.
+This module sends input, window sizes and Ctrl-C to the session, and prints the command's output.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def has_terminal() -> bool:
 def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool) -> int:
     """Run the command in the session, relay its input and output until it exits, and return its exit code.
 
-    With `terminal`, the command gets a terminal, and ours is in raw mode meanwhile. A first SIGINT is passed on to the
-    command, and a second one raises KeyboardInterrupt. Raises MesosctlError.
+    With `terminal`, the command gets a remote terminal, and the local terminal is in raw mode while the command runs.
+    The first SIGINT is passed on to the command, and a second SIGINT raises KeyboardInterrupt. Raises MesosctlError.
     """
     # The handler of SIGWINCH writes to this pipe, to wake up the thread that waits for input.
     resize_reader, resize_writer = os.pipe()
@@ -56,7 +56,9 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
     with closing(session), ExitStack() as restore:
 
         def install_handler(number: signal.Signals, handler: Callable[[], object]) -> None:
-            """Handle a signal until the session ends, unless it is being ignored, as SIGHUP is under nohup."""
+            """Handle a signal until the session ends. A signal that is being ignored (SIGHUP under nohup) stays
+            ignored.
+            """
             if signal.getsignal(number) != signal.SIG_IGN:
                 previous_handler = signal.signal(number, lambda *_: handler())
                 restore.callback(signal.signal, number, previous_handler)
@@ -84,8 +86,8 @@ def attach(session: AttachableSession, command: Sequence[str], *, terminal: bool
 def _read_inputs(resize_reader: int, terminal: bool) -> Iterator[Input]:
     """Yield what to send to the command: bytes from standard input, a new window size, or None as a heartbeat.
 
-    Empty bytes mean the end of the input. With a terminal, sizes and heartbeats continue after that end.
-    `resize_reader` is a pipe that becomes readable when the window has been resized.
+    Empty bytes mean that standard input has ended. With `terminal`, window sizes and heartbeats are yielded even after
+    that. `resize_reader` is a pipe that becomes readable when the window has been resized.
     """
     sources = [_STDIN, resize_reader]
     while terminal or _STDIN in sources:
