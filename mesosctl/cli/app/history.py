@@ -44,14 +44,14 @@ def history(id: str, limit: int, output: str, connection: ClusterConnection) -> 
     render(fetch_history(connection, id, limit), output, text=_show_history, document=_make_document)
 
 
-def _show_history(past: AppPast) -> None:
-    if past.versions:
-        rows = [row for version in past.versions for row in _make_version_rows(version)]
+def _show_history(app_history: AppPast) -> None:
+    if app_history.versions:
+        rows = [row for version in app_history.versions for row in _make_version_rows(version)]
         print_table([("VERSION", "AGE", "BY", "FAILURES", "CHANGE"), *rows])
-    if past.versions and past.events:
+    if app_history.versions and app_history.events:
         echo()
-    if past.events:
-        print_table([("TIME", "AGE", "BY", "EVENT"), *(_make_event_row(event.answer) for event in past.events)])
+    if app_history.events:
+        print_table([("TIME", "AGE", "BY", "EVENT"), *(_make_event_row(event.answer) for event in app_history.events)])
 
 
 def _make_version_rows(version: SpecVersion) -> Iterator[tuple[str, ...]]:
@@ -81,7 +81,7 @@ def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
     return event.time, format_age(event.time), event.by or "-", message
 
 
-def _make_document(past: AppPast) -> dict[str, object]:
+def _make_document(app_history: AppPast) -> dict[str, object]:
     """Return the JSON or YAML output. It names the changed fields, but omits their values, which may be secrets."""
     versions = [
         {
@@ -91,6 +91,6 @@ def _make_document(past: AppPast) -> dict[str, object]:
             "by": version.by,
             "failed": version.failed,
         }
-        for version in past.versions
+        for version in app_history.versions
     ]
-    return {"id": past.id, "versions": versions, "events": [event.document for event in past.events]}
+    return {"id": app_history.id, "versions": versions, "events": [event.document for event in app_history.events]}

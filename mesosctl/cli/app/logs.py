@@ -61,17 +61,17 @@ def logs(
         raise UsageError("--file and --stderr cannot be combined")
 
     if name:
-        names: Sequence[str] = [name]
+        file_names: Sequence[str] = [name]
     elif stderr:
-        names = ["stderr"]
+        file_names = ["stderr"]
     else:
-        names = STREAMS
+        file_names = STREAMS
 
     # Make the id absolute: `web` becomes `/web`.
     id = absolute(id)
     # If the app does not exist, `suggesting` adds the ids of similar apps to the error.
     with suggesting(connection, id):
-        stream = LogStream(connection.open_logs(agent_user), id, names, instance or "", follows=follow)
+        stream = LogStream(connection.open_logs(agent_user), id, file_names, instance or "", follows=follow)
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"
         raise MesosctlError(what, fix=f"see why: {connection.format_command(f'show {id}')}")
