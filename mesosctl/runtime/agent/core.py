@@ -1,18 +1,14 @@
-"""The state machine of the Mesos agent, which makes all its decisions about tasks and executors.
+"""The state machine of the Mesos agent, which makes all of the agent's decisions about tasks and executors.
 
 `Agent` reacts to messages from the master, to calls from executors, and to containers that start or exit. It is
 synchronous and does no I/O. It acts through `AgentEffects`, and gets the time from a `Clock`.
 
-It behaves like Apache Mesos (src/slave/slave.cpp). A message that comes too early waits, one that comes too late is
-dropped, and every task that was accepted ends with a terminal status.
+The behaviour follows Apache Mesos (src/slave/slave.cpp). A message that comes too early is queued, and a message that
+comes too late is dropped. Every accepted task eventually gets a terminal status. If the agent ends a task itself, an
+`Ending` holds the reason and the message for that status.
 
-Words used here:
-
-    Ending       the reason and the message for the terminal status of a task that the agent ends itself
-    claim        The agent "claims" the resources that it registers with. If tasks and reservations hold more than
-                 the machine has, for example after it was shrunk, the agent claims that much (see `capacity.py`).
-    retire       to move a finished executor or framework to the history
-    adopt        to watch an executor that an earlier agent process has started, and that still runs
+Tasks and reservations may hold more resources than the machine has, for example after it has lost memory. The agent
+then "claims" the larger amount when it registers with the master (see `capacity.py`).
 """
 
 from __future__ import annotations
@@ -88,20 +84,23 @@ class Settings(msgspec.Struct, frozen=True):
     reregistration_timeout: float = 2.0
     """How long recovered executors may take to subscribe again."""
     is_certificate_out_of_date: Callable[[], bool] = lambda: False
-    """Whether this agent's certificate has expired or is not valid yet, so that executors cannot subscribe."""
+    """Returns whether this agent's certificate has expired or is not valid yet. Executors then cannot subscribe."""
     recovery_timeout: float | None = None
-    """How long new executors are told to wait for an agent that is away."""
+    """How long an executor waits for its agent to come back. The executor is told this when it is launched."""
     shutdown_grace_period: float = 5.0
     max_completed_executors: int = 150
     switch_user: bool = True
     is_host_user: Callable[[str], bool] = lambda user: True
-    """Whether the host has an account of this name, or creates it on demand."""
+    """Returns whether the host has a Unix account of this name, or creates it on demand."""
     acls: Acls | None = None
     """Who may run tasks as which users. None allows everything."""
 
 
 class Agent:
-    """Decides what happens to the tasks and executors of one agent. Their records are kept in `registry`."""
+    """Decides what happens to the tasks and executors of one agent.
+
+    Their records are kept in `registry`. Finished executors and frameworks are "retired" to the registry's history.
+    """
 
     def __init__(
         self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store | None = None
@@ -110,7 +109,7 @@ class Agent:
         self.real_resources = Resources.from_messages(info.resources)
         """The resources that the agent really has, according to its flags and its machine.
 
-        `info.resources` claims more than that while tasks and reservations hold more.
+        `info.resources` has the claimed resources instead, which can be larger.
         """
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
@@ -123,19 +122,23 @@ class Agent:
         )
 
         self.checkpointed: tuple[Resource, ...] = ()
-        """Dynamic reservations and persistent volumes, as the master knows them."""
+        """The dynamic reservations and persistent volumes, as the master has last sent them."""
         self.set_aside: list[UnusableVolume] = []
-        """The persistent volumes that cannot be used now. They stay listed until they work again or are destroyed."""
+        """The persistent volumes that cannot be used now. A volume stays listed until it works again or is
+        destroyed.
+        """
         self._stored_resources: tuple[Resource, ...] = ()
-        """What is stored on disk: `checkpointed` without the volumes that could never be created."""
+        """The part of `checkpointed` that is really stored on disk. New volumes that could not be created are left
+        out.
+        """
 
         self.starts = 0
         """How often an agent has been started on this work directory before."""
         self._registration_attempts = 0
         self.missing: set[str] = set()
-        """The ids of the recovered containers whose executors have not subscribed again yet.
+        """The container ids of the executors that have not subscribed again since the agent was restarted.
 
-        The agent does not register with the master while there are any.
+        The agent does not register with the master until this set is empty.
         """
 
         self._settings = settings
@@ -187,7 +190,7 @@ class Agent:
     def on_registered(self, agent_id: AgentID, master: MasterInfo) -> None:
         """Take the id that the master has assigned, and resume sending status updates.
 
-        A master that is new to this agent also gets its finished tasks. Raises OSError if the id cannot be
+        If the master has changed, also send it the history of finished tasks. Raises OSError if the id cannot be
         checkpointed.
         """
         self.info = replace(self.info, id=agent_id)
@@ -236,9 +239,10 @@ class Agent:
                 log.warning("Ignoring an unexpected %s from the master", type(message).__name__)
 
     def _change_resources(self, resources: tuple[Resource, ...]) -> None:
-        """Replace the reservations and persistent volumes by those that the master has sent. Raises OSError.
+        """Replace the reservations and persistent volumes by the `resources` that the master has sent. Raises OSError.
 
-        Volumes are created or moved to the trash accordingly. A new volume is checkpointed only if it could be created.
+        New volumes are created, and destroyed volumes are moved to the trash. A new volume is stored in the checkpoint
+        only if it could be created.
         """
         before = self._stored_resources
         self._effects.record_destroyed_volumes(before, resources)  # only notes on disk which volumes were destroyed
@@ -254,14 +258,15 @@ class Agent:
         self.set_aside = unusable
         self._effects.finish_volume_changes(before, stored)  # moves the destroyed volumes to the trash
 
-        # `strip_claims` gives the plain resources from which the reservations and volumes were made.
+        # Check that the agent claims enough for all reservations and volumes. `strip_claims` is unrelated to that
+        # claim: it turns reservations and volumes back into the plain resources that they occupy.
         claimed = Resources.from_messages(self.info.resources)
         if not claimed.contains(strip_claims(Resources.from_messages(resources))):
             # The master made a reservation just before this agent was restarted with fewer resources.
             self._update_claimed_resources()
 
     def release_claims(self) -> bool:
-        """Stop claiming resources that the agent lacks, as far as no task or reservation holds them any more.
+        """Lower the claimed resources towards the real ones, as far as tasks and reservations now allow.
 
         Returns whether `info` has changed, in which case the agent must register again.
         """
@@ -281,7 +286,7 @@ class Agent:
                 log.warning("Not enough %s: %s", shortfall.id, shortfall.reason)
 
     def _check_volumes(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
-        """Return the state and reason with which to reject tasks that need an unusable volume, or None.
+        """If the tasks need an unusable volume, return the state and the reason for rejecting them. Otherwise None.
 
         Before it rejects the tasks, the agent tries once more to create the volume.
         """
@@ -310,7 +315,7 @@ class Agent:
     ) -> None:
         """Queue a task or a task group on its executor, and launch that executor if it is not running yet.
 
-        `info` is None for a task that needs the built-in command executor. If the tasks cannot run, each gets a
+        `info` is None for a task that needs the built-in command executor. If the tasks cannot run, each task gets a
         terminal status instead.
         """
         executor_info = replace(
@@ -386,7 +391,9 @@ class Agent:
         self._effects.launch(framework.info, executor)
 
     def _deliver_queued_tasks(self, executor: ExecutorRecord) -> None:
-        """Raise the limits of a subscribed executor's container for its queued tasks, and send the tasks to it."""
+        """Send the queued tasks to a subscribed executor, after raising its container's limits to make room for
+        them.
+        """
         self._effects.update_limits(executor)
         for tasks, is_group in executor.dequeue():
             event = (
@@ -406,7 +413,7 @@ class Agent:
             self.registry.counters["invalid_framework_messages"] += 1
 
     def _kill(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
-        """Ask a task's executor to kill it. If the executor has not subscribed yet, end the task here instead."""
+        """Ask the task's executor to kill the task. If the executor has not subscribed yet, the agent ends the task."""
         owners = self.registry.find_task(framework_id, task_id)
         if owners is None:
             log.warning("Ignoring the kill of unknown task %s", task_id.value)
@@ -444,7 +451,8 @@ class Agent:
         framework = self.registry.frameworks.get(framework_id.value)
         self.registry.updates.drop_framework(framework_id)
         if framework is None or framework.terminating:
-            # Mark a framework that is already in the history too, so that a new master is told of its shutdown.
+            # The framework may be in the history already. Mark it there too, so that a new master is told of its
+            # shutdown.
             if framework := self.registry.completed_frameworks.get(framework_id.value):
                 framework.terminating = True
             return
@@ -455,7 +463,7 @@ class Agent:
             self.registry.retire_if_done(framework, executor)
 
     def _forward_status(self, framework_id: FrameworkID, status: TaskStatus, latest: TaskStatus) -> None:
-        """Send a status update to the master, together with the task's latest status if that is a newer one."""
+        """Send a status update to the master. If the task has a newer status by now (`latest`), include that too."""
         newest = latest if latest is not status else None
         self._effects.send_to_master(agent_protocol.StatusUpdate(framework_id, status, newest))
 
@@ -474,8 +482,9 @@ class Agent:
     ) -> None:
         """Accept an executor that subscribes, for the first time or again, and send it its queued tasks.
 
-        The agent handles the status updates that the executor could not deliver earlier, and ends the tasks that never
-        reached the executor. An executor that is already meant to stop is told to shut down instead.
+        The executor may have been disconnected for a while. So the agent handles the status updates that the executor
+        could not deliver, and ends the tasks that never reached the executor. An executor that is already meant to stop
+        is told to shut down instead.
         """
         if framework.terminating or executor.state in (ExecutorState.TERMINATING, ExecutorState.TERMINATED):
             self._effects.send_to_executor(executor.container_id, events.make_shutdown_event())
@@ -505,7 +514,9 @@ class Agent:
         self.host_shutdown.on_executor_subscribed(executor)
 
     def handle_status_update(self, framework: FrameworkRecord, executor: ExecutorRecord, status: TaskStatus) -> None:
-        """Record a validated status update from an executor. It is acknowledged even if it is ignored."""
+        """Record a validated status update from an executor, and acknowledge it. An ignored update is acknowledged
+        too.
+        """
         task = executor.find(status.task_id.value)
         if task is None or framework.terminating:
             log.warning("Ignoring %s of unknown task %s", status.state, status.task_id.value)
@@ -545,8 +556,8 @@ class Agent:
     def _recover_executors(self, recovered: RecoveredState) -> None:
         """Take over the agent id, the executors and the tasks of the previous agent process.
 
-        Executors that may still be running are adopted. An executor counts as exited if the host was rebooted, or if
-        its process was never started.
+        Executors that may still be running are "adopted": the agent watches their processes. An executor counts as
+        exited if the host was rebooted, or if its process was never started.
         """
         assert recovered.info is not None
         assert recovered.info.id is not None
@@ -589,7 +600,7 @@ class Agent:
             self._handle_executor_exit(framework, executor, status=1 << 8)  # exit code 1, as waitpid(2) encodes it
 
     def container_exited(self, container_id: str, status: int) -> None:
-        """Handle a container whose last process has exited. `status` is that of waitpid(2)."""
+        """Handle a container whose last process has exited. `status` is encoded as by waitpid(2)."""
         if owners := self.registry.find_container(container_id):
             self._handle_executor_exit(*owners, status=status)
 
@@ -624,21 +635,21 @@ class Agent:
         self._destroy(executor, Ending(Reason.REASON_EXECUTOR_REREGISTRATION_TIMEOUT, text))
 
     def _wait_for_certificate(self, executor: ExecutorRecord) -> None:
-        """Keep an executor alive that cannot subscribe because this agent's certificate is out of date.
+        """Keep an executor alive, although it cannot subscribe because this agent's certificate is out of date.
 
         The executor is right not to trust the agent, and will reconnect once the agent has a valid certificate.
         """
         if executor.container_id in self.missing:
             log.warning("Executor %s keeps running without this agent, whose certificate is out of date", executor.id)
-            # Let the agent register without waiting for the executor, or the master would consider its tasks
-            # unreachable.
+            # Let the agent register without waiting for the executor. Otherwise the master would consider all of the
+            # agent's tasks unreachable.
             self.missing.remove(executor.container_id)
         executor.timer = self._clock.after(_CERTIFICATE_CHECK_SECONDS, partial(self._recheck_certificate, executor))
 
     def _recheck_certificate(self, executor: ExecutorRecord) -> None:
-        """Check the certificate again, and once it is valid, give the executor its full time to subscribe.
+        """Check the certificate again. If it is valid now, give the executor the full time to subscribe.
 
-        The certificate can become valid without a restart if somebody corrects the host's clock.
+        The certificate can become valid without a restart of the agent if somebody corrects the host's clock.
         """
         if self._settings.is_certificate_out_of_date():
             self._wait_for_certificate(executor)

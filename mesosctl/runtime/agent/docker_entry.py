@@ -19,9 +19,11 @@ from mesosctl.runtime.protocol.resources import Volume
 def reaches_host_as_root(executor: ExecutorRecord) -> bool:
     """Check whether a command in an executor's Docker container could act as root on the host.
 
-    It could if the container is privileged, has a Docker option that is not known to be harmless, or mounts a path
-    outside its sandbox. It also could if the container shares anything with the host, and the command is root in the
-    container or can become root there.
+    That is possible in any of these cases:
+
+    - The container is privileged, or has a Docker option that is not known to be harmless.
+    - The container mounts a path outside its sandbox.
+    - The container shares a mount or something else with the host, and the command is or can become root inside it.
     """
     container = executor.info.container
     assert container is not None
@@ -69,10 +71,11 @@ def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, p
     if container.type is ContainerInfo.Type.MESOS:
         return not is_root(executor.user)
     user = executor.info.command.user if executor.info.command else None
-    # `is_root` looks the user up on the host, and counts an unknown one as root. So a numeric id is checked separately.
+    # `is_root` looks the user up on the host, and treats an unknown user as root. A numeric id such as 1000 need not
+    # exist on the host, so it is checked separately.
     return not is_root(user) or _is_nonzero_uid((user or "").partition(":")[0])
 
 
 def _is_nonzero_uid(user: str) -> bool:
-    """Check whether a user is given as a number other than 0. A name proves nothing, because the image defines it."""
+    """Check whether a user is given as a number other than 0. A name proves nothing: the image may map it to uid 0."""
     return user.isdecimal() and int(user) != 0

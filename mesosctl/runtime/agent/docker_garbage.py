@@ -1,8 +1,10 @@
-"""Tells the agent's garbage collector what it can delete on the disks of the Docker engine.
+"""Tells the agent's garbage collector what can be deleted from the disks of the Docker engine.
 
-It can delete the finished containers that this agent created, and the images that the agent pulled and no longer needs.
-The collector (`collector.py`) decides whether to delete them. `garbage.py` defines the interface, in which a `Garbage`
-is one such item. An item without a function to remove it is one that may still be needed.
+The candidates are the finished containers that this agent created, and the images that it pulled and no longer needs.
+Each candidate is reported as a `Garbage` (see `garbage.py`), and the collector decides whether to delete it.
+
+A `Garbage` with `remove=None` means "we do not know yet whether this is needed". It makes the collector wait, instead
+of deleting more valuable data.
 """
 
 from __future__ import annotations
@@ -33,18 +35,18 @@ _CONTAINERD_ROOT, _CONTAINERD_CONFIGURATION = Path("/var/lib/containerd"), Path(
 _ANONYMOUS_VOLUME_NAME = re.compile("[0-9a-f]{64}")
 """Matches the name that Docker generates for an anonymous volume."""
 _SMALLEST_FILE_BYTES = 4096
-"""The least space that a file takes up. It is used to estimate the inodes of an image."""
+"""The least space that a file takes up. An image's size is divided by this to estimate its number of inodes."""
 _INFO_SECONDS, _ANSWER_SECONDS, _REMOVAL_SECONDS = 5.0, 20.0, 120.0
-"""Timeouts for calls to the engine. It often hangs on a full disk, and must not hold up the collector."""
+"""Timeouts for calls to the engine. The engine often hangs on a full disk, and must not hold up the collector."""
 _ASK_AGAIN_SECONDS, _RETRY_SECONDS = 3600.0, 60.0
-"""When to ask the engine for its directories again: after it has answered, and after it has not."""
+"""How long to wait before asking the engine for its directories again: after a success, and after a failure."""
 
 
 class DockerGarbage:
-    """Lists finished containers and unused images for the collector. It implements the interface `Owner`.
+    """Lists finished containers and unused images for the collector, by implementing its interface `Owner`.
 
-    Register it with the collector only after the agent has recovered, because only then is it known which containers
-    are still needed.
+    Register this object with the collector only after the agent has recovered its state. Until then, it is not known
+    which containers are still needed.
     """
 
     def __init__(
@@ -55,7 +57,7 @@ class DockerGarbage:
         live: Callable[[], Mapping[str, str]],
         monotonic: Callable[[], float],
     ) -> None:
-        """`live` returns the image of each container that the agent still has, by the container's id."""
+        """`live` is a function that returns the containers which the agent still uses. It maps their ids to images."""
         self._get_live_containers = live
         self._engine = engine
         self._images = images
@@ -68,7 +70,9 @@ class DockerGarbage:
         self._directories_cached_until = -math.inf
 
     async def list_places(self) -> tuple[Path, ...]:
-        """Return the engine's data directories. They are cached, and are Docker's defaults until the engine answers."""
+        """Return the engine's data directories. The result is cached. Until the engine answers, it is Docker's
+        default.
+        """
         if self._monotonic() >= self._directories_cached_until:
             self._directories_cached_until = self._monotonic() + _RETRY_SECONDS
             with suppress(OSError):
@@ -80,8 +84,7 @@ class DockerGarbage:
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the containers or images of this kind that could be deleted.
 
-        If the engine does not answer, return one placeholder that cannot be removed. It makes the collector wait
-        instead of deleting more valuable data.
+        If the engine does not answer, return one placeholder with `remove=None`, so that the collector waits.
         """
         if kind not in (Kind.CONTAINER, Kind.IMAGE, Kind.CONTAINER_WITH_DATA):
             return []
@@ -132,7 +135,7 @@ class DockerGarbage:
     def _find_anonymous_volumes(self, container: ContainerSummary) -> list[Path]:
         """Return the directories of a container's anonymous volumes.
 
-        They are derived from the names, because the engine's list of containers does not include their paths.
+        The paths are derived from the volumes' names, because the engine's list of containers does not include them.
         """
         names = (mount.name for mount in container.mounts if mount.type == "volume")
         return [self._root / "volumes" / name / "_data" for name in names if _ANONYMOUS_VOLUME_NAME.fullmatch(name)]
@@ -157,7 +160,7 @@ async def _engine_timeout(seconds: float) -> AsyncIterator[None]:
 def _find_engine_directories(info: EngineInfo) -> tuple[Path, Path]:
     """Return the engine's root directory, and the directory in which its images are stored.
 
-    They differ if the host's containerd stores the images, as in new installations of Docker 29.
+    The two differ if the host's containerd stores the images, as in new installations of Docker 29.
     """
     root = Path(info.docker_root_dir or _DEFAULT_ROOT)
     uses_containerd = any("io.containerd.snapshotter" in value for row in info.driver_status for value in row)

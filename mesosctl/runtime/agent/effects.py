@@ -38,7 +38,9 @@ class AgentEffects(Protocol):
         """Return the reason to end the container if it has exceeded a resource limit, or else None."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        """Kill all processes of the container. `Agent.container_exited` is then called, unless it already was."""
+        """Kill all processes of the container. `Agent.container_exited` follows, unless the exit was reported
+        already.
+        """
 
     def adopt(self, executor: ExecutorRecord) -> None:
         """Watch a container that the previous agent process launched, using the executor's pid and start time.
@@ -47,17 +49,18 @@ class AgentEffects(Protocol):
         """
 
     def record_destroyed_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Record on disk which persistent volumes were destroyed, before the checkpoint forgets them.
+        """Record on disk which persistent volumes were destroyed. Raises OSError.
 
-        Raises OSError.
+        This is called before the agent removes those volumes from its checkpoint, the state that it keeps on disk.
         """
 
     def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
-        """Create the persistent volumes that are missing. Returns those that cannot be created."""
+        """Create the persistent volumes that are missing. Returns the volumes that cannot be created."""
 
     def finish_volume_changes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Move the destroyed volumes to the trash, and fill each new volume with any data that is being restored to
-        it.
+        """Move the destroyed volumes to the trash.
+
+        If an operator has asked to restore data from the trash into one of the new volumes, also move that data there.
         """
 
     def link_task_volumes(self, executor: ExecutorRecord) -> None:

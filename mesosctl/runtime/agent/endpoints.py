@@ -1,7 +1,7 @@
 """Assembles the HTTP routes of an agent: the executor API, the operator API, the JSON endpoints and the web UI.
 
-As in Apache Mesos, each route is also served below `/slave(1)`. A "view" is the JSON that an endpoint returns, and a
-"permit" says what the caller of a request may see and do.
+A "view" is the JSON that an endpoint returns, and a "permit" says what the caller of a request may see and do. As in
+Apache Mesos, the server later adds a copy of each route below `/slave(1)`.
 """
 
 from __future__ import annotations
@@ -61,8 +61,9 @@ def make_routes(
     """
     started, running_since = clock.now(), clock.monotonic()
     shown_flags = flags.format_values()
-    # Concurrent requests share one reading of the usage. They also share one response if they pass the same key to
-    # `answer`. `permit.viewer` is equal for callers who may see the same things.
+    # Concurrent requests share one reading of the usage. `shared_responses.answer(KEY, BUILD)` also builds only one
+    # response for concurrent requests with the same key. The keys below include `permit.visibility_key`, which is equal
+    # for callers who may see the same things.
     shared_usage, shared_responses = SharedUsage(usage, clock), SharedResponses()
 
     async def collect_metrics() -> dict[str, float]:
@@ -121,7 +122,8 @@ def make_routes(
         *common_routes(context),
         *page_routes("agent"),
         view_route("/monitor/usage", serve_usage),
-        # The two paths at the end are also served under their names before Mesos 1.8, such as `/state.json`.
+        # `/state` and `/monitor/statistics` are also served under the names that they had before Mesos 1.8, such as
+        # `/state.json`.
         *with_older_names(
             (
                 view_route("/state", serve_state),

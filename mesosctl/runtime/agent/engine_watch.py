@@ -1,8 +1,8 @@
-"""Keeps track of whether the Docker engine is down, so that the agent is not sent containers that it cannot start.
+"""Keeps track of whether the Docker engine is down, so that the agent gets no containers that it cannot start.
 
-The engine is pinged before each launch, and regularly while it is down. While it is up, the watch only checks that
-something listens on its socket, without connecting. The reason is socket activation: if an operator has stopped
-`docker.service` but not `docker.socket`, every connection makes systemd start Docker again.
+The engine is pinged before each launch, and regularly while it is down. While the engine is up, the watch does not
+connect to it, but only checks that something listens on its socket. The reason is systemd's socket activation. If an
+operator has stopped `docker.service` but not `docker.socket`, every connection would start Docker again.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class EngineWatch:
             await asyncio.sleep(_WATCH_SECONDS)
 
     async def require_engine(self) -> None:
-        """Ping the engine, and raise EngineDown if it does not answer. `is_down` is updated before that."""
+        """Ping the engine and update `is_down`. Raises EngineDown if the engine does not answer."""
         if problem := await self._ping_engine():
             raise EngineDown(f"Docker is down on this agent: {problem}")
 

@@ -1,7 +1,7 @@
 """Builds the environment variables with which the agent starts an executor.
 
-They tell the executor who it is and how to reach the agent, including the settings for TLS. The `MESOS_*` variables are
-those of Apache Mesos (docs/executor-http-api.md there, "Executor Environment Variables").
+The variables tell the executor who it is and how to reach the agent, including the settings for TLS. The `MESOS_*`
+variables are the same as in Apache Mesos (see "Executor Environment Variables" in its docs/executor-http-api.md).
 """
 
 from __future__ import annotations
@@ -35,10 +35,10 @@ _INHERITED = re.compile(
     r"|(?i:(http|https|ftp|all|no)_proxy)"
     r"|SSL_CERT_(FILE|DIR)|(CURL|REQUESTS)_CA_BUNDLE|NODE_EXTRA_CA_CERTS|GIT_SSL_CAINFO|PIP_CERT"
 )
-"""Matches the agent's variables that executors inherit.
+"""Matches the names of the agent's variables that executors inherit.
 
-These describe the host: search paths, locale, installed software, and the proxy and its CA. Any other variable may be a
-credential, and is not passed on.
+These variables describe the host: search paths, locale, installed software, and the proxy and its CA. Any other
+variable may be a credential, and is not passed on.
 """
 
 TLS_FILE = "executor-tls.json"
@@ -72,7 +72,8 @@ def parse_configured_variables(flag: str | None) -> dict[str, str]:
 def make_host_variables(inherited: Mapping[str, str], configured: Mapping[str, str]) -> dict[str, str]:
     """Return the variables that all executors and tasks on the host start with.
 
-    These are the harmless ones of the agent's own environment `inherited`, overridden by those in `configured`.
+    `inherited` is the agent's own environment. Only the variables that match `_INHERITED` are taken from it.
+    `configured` comes from `--executor_environment_variables`, and takes precedence.
     """
     passed = {name: value for name, value in inherited.items() if _INHERITED.fullmatch(name)}
     return {"PATH": os.defpath, **passed, **configured}
@@ -90,13 +91,18 @@ def make_executor_environment(
 ) -> dict[str, str]:
     """Return all environment variables of an executor's process. Raises LookupError and ValueError.
 
-    In rising order of precedence, they are: the variables of the executor's user, `shared` (from
-    `make_host_variables`), those in the executor's CommandInfo, and those that the agent sets, such as `MESOS_*`.
-    `inherited` is the agent's environment, from which only the TLS settings are taken here. Times are in seconds.
+    They come from four sources. A later source overrides an earlier one:
+
+    1. the account of the executor's user, such as `HOME`;
+    2. `shared`, which is the result of `make_host_variables`;
+    3. the executor's CommandInfo;
+    4. the agent, such as `MESOS_*`.
+
+    `inherited` is the agent's own environment. Only its TLS settings are used here. Times are in seconds.
     """
-    # MESOS_SLAVE_PID is `NAME@ip:port`. If executors authenticate, NAME contains a secret with which libmesos' driver
-    # registers as this executor. The command executor uses the HTTP API instead. It gets a name without the secret,
-    # because its task would see that name.
+    # MESOS_SLAVE_PID is `NAME@ip:port`. If executors must authenticate, NAME contains a secret, and libmesos' driver
+    # registers with that secret. The command executor uses the HTTP API instead. Its NAME has no secret, because its
+    # task could read the variable.
     agent_process_name = get_agent_process_name(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
     grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
@@ -126,9 +132,9 @@ def make_executor_environment(
             from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id
         )
 
-    # A custom executor on the host gets no TLS variables. It may run as a user who cannot read the agent's key, and
-    # libmesos' driver would then refuse to start. It needs no TLS either, because the agent recognizes its connections
-    # (see `own_executors.py`).
+    # A framework's custom executor gets no TLS variables if it runs directly on the host. Its user may be unable to
+    # read the agent's key, and libmesos' driver would then refuse to start. Such an executor needs no TLS either,
+    # because the agent recognizes connections from its own executors (see `own_executors.py`).
     may_use_tls = executor.is_built_in or runs_in_docker(executor.info.container)
     if may_use_tls and (tls_variables := executor_variables(inherited)):
         # `TLS_FILE_VARIABLE` names the file from which the executor can read the current TLS variables later.
@@ -149,8 +155,8 @@ def get_tls_file_path(work_dir: str) -> str:
 def write_tls_file(work_dir: str, inherited: Mapping[str, str]) -> None:
     """Write the agent's current TLS variables to `TLS_FILE`. Raises OSError.
 
-    Executors that are already running learn from that file how to reconnect. Since they were started, TLS may have been
-    turned off, or the CAs replaced.
+    Running executors read this file when they reconnect to a restarted agent. Their own environment may be out of date,
+    because TLS may have been turned off, or the CAs replaced.
     """
     path, variables = Path(get_tls_file_path(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():

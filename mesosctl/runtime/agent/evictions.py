@@ -50,7 +50,7 @@ class Evictions:
             self._evictions = msgspec.json.decode(self._file.read_bytes(), type=list[Eviction])
 
     def list_current(self) -> list[Eviction]:
-        """Return the evictions whose entries would otherwise still be in the trash, oldest first."""
+        """Return the evictions of entries that have not reached their expiry time yet, oldest first."""
         return [eviction for eviction in self._evictions if eviction.expires > self._now()]
 
     def record_eviction(self, entry: Entry) -> None:

@@ -1,8 +1,8 @@
 """Serves the agent's `/api/v1/executor`, the Mesos HTTP API for executors.
 
-An executor POSTs calls, which are validated here and passed to the `Agent`. The response to its SUBSCRIBE call stays
-open, and carries the agent's events to it. Status codes and messages are those of Apache Mesos (src/slave/http.cpp,
-src/slave/validation.cpp).
+An executor POSTs calls, which are validated here and passed to the `Agent`. The response to the SUBSCRIBE call stays
+open, and streams the agent's events to the executor. Status codes and messages are the same as in Apache Mesos
+(src/slave/http.cpp, src/slave/validation.cpp).
 """
 
 from __future__ import annotations
@@ -48,12 +48,12 @@ class ExecutorStreams:
         self._streams: dict[str, ExecutorStream] = {}
 
     def open(self, container_id: str, stream: ExecutorStream) -> None:
-        """Use this stream for the container's executor from now on, and close its previous one."""
+        """Use this stream for the container's executor from now on, and close the executor's previous stream."""
         self.close(container_id)
         self._streams[container_id] = stream
 
     def send(self, container_id: str, event: Event) -> None:
-        """Send an event to the executor of a container. Dropped if it is not connected."""
+        """Send an event to the executor of a container. The event is dropped if the executor is not connected."""
         if container_id in self._streams:
             self._streams[container_id].tell(event)
 

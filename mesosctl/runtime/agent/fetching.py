@@ -1,10 +1,11 @@
-"""Downloads the URIs of a task's command into its sandbox, and caches those that are marked with `cache`.
+"""Downloads the URIs of a task's command into its sandbox, and caches the URIs that have `cache` set.
 
-The download itself is done by `mesosctl.runtime.fetcher`, in a separate process that runs as the task's user. That
-process gets a `Plan`, with an `Item` for each URI, and is started by the agent's "fork server".
+The download itself is done by the "fetcher process" (`mesosctl.runtime.fetcher`), which runs as the task's user. Its
+instructions are a `Plan`, with an `Item` for each URI. The agent starts it through the fork server, a helper that
+starts processes quickly.
 
-The cache holds whole files, separately for each user, and is emptied when the agent starts. When it is full, the least
-recently used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
+The cache holds whole files, separately for each user, and is emptied when the agent starts. When the cache is full, the
+least recently used file is deleted first. A cached file that somebody has deleted or changed is downloaded again.
 """
 
 from __future__ import annotations
@@ -41,9 +42,9 @@ log = logging.getLogger(__name__)
 
 _STDERR_TAIL_BYTES = 2000
 _EARLIER_CACHE = "/tmp/mesos/fetch"
-"""The default cache directory up to release 0.5."""
+"""The default cache directory up to mesosctl 0.5. Files that were left there are deleted at the start."""
 Key = tuple[str, str]
-"""Identifies a cached file: its user ("" for the agent's own) and its URI."""
+"""Identifies a cached file by its Unix user and its URI. The user is "" for a task that runs as the agent's user."""
 
 
 @dataclass(frozen=True)
@@ -65,10 +66,10 @@ class _Entry:
     size: int = 0
     modified_ns: int = 0
     users: int = 0
-    """The number of fetches that are using the file now. It is not deleted while there are any."""
+    """How many running fetches use this file. The file is not deleted unless this is 0."""
 
     def is_damaged(self) -> bool:
-        """Whether the file is no longer the one that was downloaded."""
+        """Whether the file has been deleted or changed since it was downloaded."""
         if not self.ready.done():
             return False
         try:
@@ -81,8 +82,7 @@ class _Entry:
 class Fetcher:
     """Runs the fetcher process for each sandbox, and manages the cache.
 
-    With `list_places` and `list_garbage`, it lets the agent's garbage collector delete cached files from a disk that
-    fills up.
+    The agent's garbage collector calls `list_places` and `list_garbage`, to delete cached files when a disk fills up.
     """
 
     def __init__(self, flags: AgentFlags, fork_server: ForkServer) -> None:
@@ -133,10 +133,10 @@ class Fetcher:
         self._succeeded += 1
 
     async def _plan_item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
-        """Return the fetcher process's instructions for one URI. If the URI has `cache` set, first get it into the
-        cache.
+        """Return the fetcher process's instructions for one URI.
 
-        A cache entry that is used is added to `entries_in_use`, and the caller must release it.
+        If the URI has `cache` set, the file is first downloaded into the cache. Its cache entry is then added to
+        `entries_in_use`, and the caller must later decrement the entry's count `users`.
         """
         item = Item(uri.value, uri.extract, bool(uri.executable), uri.output_file)
         if not uri.cache:
@@ -152,8 +152,8 @@ class Fetcher:
     async def _get_or_download(self, uri: str, to: Destination) -> _Entry | None:
         """Return the cache entry for a URI, and download the file first if it is not cached yet.
 
-        If another task is already downloading it, wait for that. Returns None if the file cannot be cached, in which
-        case the caller fetches it straight into the sandbox.
+        If another task is already downloading the file, wait for that download. Returns None if the file cannot be
+        cached. The caller then fetches it straight into the sandbox.
         """
         key = (to.user or "", uri)
         if key in self._entries and self._entries[key].is_damaged():
@@ -196,11 +196,11 @@ class Fetcher:
         return entry if entry.ready.result() else None
 
     def _create_entry(self, uri: str, user: str | None) -> _Entry:
-        """Return an entry with an unused path in the user's cache folder, which is created if it is missing."""
+        """Return an entry with an unused path in the user's cache folder. Creates that folder if it is missing."""
         folder = self._directory / (user or "agent")
         if self._directory.parent != Path(self._flags.work_dir):
-            # The cache is outside the work directory, perhaps in /tmp. A cleaner may have deleted it there, and another
-            # user may have created it again.
+            # The cache is outside the work directory, perhaps in /tmp. A cleanup job may have deleted the cache
+            # directory, and another user may have created a directory with the same name.
             _make_own_directory(self._directory)
         if not folder.exists():
             folder.mkdir(parents=True, mode=0o700)
@@ -229,9 +229,12 @@ class Fetcher:
             self._entries.pop(key).path.unlink()
 
     async def list_places(self) -> tuple[Path, ...]:
+        """Return the directories whose disks the garbage collector must watch."""
         return (self._directory,)
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
+        """Return the idle files, which the garbage collector may delete. Returns nothing for other kinds of garbage."""
+
         async def remove(key: Key, entry: _Entry) -> None:
             if self._is_idle(key, entry):
                 self._drop(key)
@@ -261,8 +264,8 @@ class Fetcher:
 def _choose_cache_directory(flags: AgentFlags) -> Path:
     """Return the directory for the cache.
 
-    It is below `fetcher_cache_dir`, which several agents may share. If that flag is not set, or another user controls
-    that directory, the cache is in the agent's work directory.
+    The cache is normally in a subdirectory of `fetcher_cache_dir`, which several agents may share. If that flag is not
+    set, or another user controls that directory, the cache is in the agent's work directory.
     """
     if flags.fetcher_cache_dir:
         try:

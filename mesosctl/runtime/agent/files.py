@@ -1,7 +1,8 @@
 """Determines which files the agent's `/files` endpoints serve, and who may read them.
 
-These are the agent's log, and the sandboxes of the running and completed executors that it remembers. As in Apache
-Mesos, each is "attached" at a path that clients use in their requests.
+The endpoints serve the agent's log, and the sandboxes of running and recently completed executors. Clients request
+these by paths that need not exist on the host, such as `/slave/log`. As in Apache Mesos, a file or sandbox is said to
+be "attached" at such a path.
 """
 
 from __future__ import annotations
@@ -18,10 +19,13 @@ LOG = "/slave/log"
 
 
 def list_attached_files(agent: Agent, log: str | None) -> dict[str, str]:
-    """Return the real path on the host for each path that clients can request.
+    """Map each path that clients can request to the real path on the host.
 
-    A sandbox is attached three times: at its real path, at its executor's `runs/latest`, and at the same `runs/latest`
-    below `/frameworks`. `log` is the agent's log file, or None if it has none.
+    `log` is the agent's log file, or None if the agent has none. Each sandbox is attached at three paths:
+
+        WORK_DIR/…/executors/EXECUTOR/runs/CONTAINER         its real path
+        WORK_DIR/…/executors/EXECUTOR/runs/latest
+        /frameworks/FRAMEWORK/executors/EXECUTOR/runs/latest
     """
     attached = {} if log is None else {LOG: log}
     frameworks = (*agent.registry.completed_frameworks.values(), *agent.registry.frameworks.values())
@@ -33,7 +37,7 @@ def list_attached_files(agent: Agent, log: str | None) -> dict[str, str]:
 
 
 def find_required_permission(agent: Agent, path: str) -> RequiredPermission:
-    """Return the ACL action, and its object, that a caller must be allowed in order to read an attached path."""
+    """Return the permission that is needed to read an attached path, as an ACL action and the action's object."""
     owner = _find_owner(agent, path)
     return ("access_sandboxes", user_of(*owner)) if owner else ("access_mesos_logs", None)
 
