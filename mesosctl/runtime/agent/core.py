@@ -311,7 +311,7 @@ class Agent:
         framework: FrameworkRecord,
         info: ExecutorInfo | None,
         tasks: tuple[TaskInfo, ...],
-        run: agent_protocol.RunTasks,
+        message: agent_protocol.RunTasks,
     ) -> None:
         """Queue a task or a task group on its executor, and launch that executor if it is not running yet.
 
@@ -324,8 +324,8 @@ class Agent:
         executor = framework.executors.get(executor_info.executor_id.value)
 
         # Whether the master believes that the executor is already running.
-        expected = info is not None and not run.launches_executor
-        forbidden = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
+        expected = info is not None and not message.launches_executor
+        forbidden = reject_if_unauthorized(framework.info, tasks, self._settings.acls, group=message.group)
         rejection = forbidden or reject_if_executor_unavailable(
             framework, executor, executor_info, tasks, expected=expected
         )
@@ -337,20 +337,20 @@ class Agent:
             for task in tasks:
                 self.registry.report_rejected(framework, task, executor_info, *rejection)
             # If the master has counted the resources of an executor that will never start, let it release them.
-            master_counts_executor = info is not None and run.launches_executor
+            master_counts_executor = info is not None and message.launches_executor
             if master_counts_executor and (executor is None or executor.state is ExecutorState.TERMINATED):
                 self._effects.send_to_master(
                     agent_protocol.ExecutorExited(framework.info_id, executor_info.executor_id, UNKNOWN_STATUS)
                 )
         elif executor:
-            self._enqueue(framework, executor, tasks, group=run.group)
+            self._enqueue(framework, executor, tasks, group=message.group)
             self._effects.link_task_volumes(executor)
             if executor.state is ExecutorState.RUNNING:
                 self._deliver_queued_tasks(executor)
         else:
             executor = self._make_executor_record(framework, executor_info, is_command=info is None)
             self.registry.add_executor(framework, executor)
-            self._enqueue(framework, executor, tasks, group=run.group)
+            self._enqueue(framework, executor, tasks, group=message.group)
             self._launch(framework, executor)
 
     def _enqueue(

@@ -113,16 +113,16 @@ class Fetcher:
     def _used_bytes(self) -> int:
         return sum(entry.size for entry in self._entries.values())
 
-    async def fetch(self, uris: Sequence[CommandInfo.URI], to: Destination) -> None:
+    async def fetch(self, uris: Sequence[CommandInfo.URI], destination: Destination) -> None:
         """Fetch URIs into a sandbox. Raises LaunchError."""
         if not uris:
             return
 
         entries_in_use: list[_Entry] = []
         try:
-            items = [await self._plan_item(uri, to, entries_in_use) for uri in uris]
+            items = [await self._plan_item(uri, destination, entries_in_use) for uri in uris]
             # `HERE` is the working directory of the fetcher process, which is the sandbox.
-            await self._run_fetcher(to, HERE, items, to.container_id)
+            await self._run_fetcher(destination, HERE, items, destination.container_id)
         except BaseException:
             self._failed += 1
             raise
@@ -132,7 +132,7 @@ class Fetcher:
             self._make_room()
         self._succeeded += 1
 
-    async def _plan_item(self, uri: CommandInfo.URI, to: Destination, entries_in_use: list[_Entry]) -> Item:
+    async def _plan_item(self, uri: CommandInfo.URI, destination: Destination, entries_in_use: list[_Entry]) -> Item:
         """Return the fetcher process's instructions for one URI.
 
         If the URI has `cache` set, the file is first downloaded into the cache. Its cache entry is then added to
@@ -142,20 +142,20 @@ class Fetcher:
         if not uri.cache:
             return item
 
-        entry = await self._get_or_download(uri.value, to)
+        entry = await self._get_or_download(uri.value, destination)
         if entry is None:
             return item
         entry.users += 1
         entries_in_use.append(entry)
         return msgspec.structs.replace(item, cached=str(entry.path))
 
-    async def _get_or_download(self, uri: str, to: Destination) -> _Entry | None:
+    async def _get_or_download(self, uri: str, destination: Destination) -> _Entry | None:
         """Return the cache entry for a URI, and download the file first if it is not cached yet.
 
         If another task is already downloading the file, wait for that download. Returns None if the file cannot be
         cached. The caller then fetches it straight into the sandbox.
         """
-        key = (to.user or "", uri)
+        key = (destination.user or "", uri)
         if key in self._entries and self._entries[key].is_damaged():
             damaged = self._entries.pop(key)
             log.warning("The cached file %s was deleted or changed; downloading it again", damaged.path)
@@ -168,7 +168,7 @@ class Fetcher:
             return entry if await asyncio.shield(entry.ready) else None
 
         try:
-            entry = self._create_entry(uri, to.user)
+            entry = self._create_entry(uri, destination.user)
         except (OSError, LookupError, FetchError) as error:
             log.warning(
                 "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
@@ -179,7 +179,7 @@ class Fetcher:
         try:
             item = Item(uri, output_file=entry.path.name)
             await self._run_fetcher(
-                to, str(entry.path.parent), [item], f"{to.container_id}.cache{self._last_file_number}"
+                destination, str(entry.path.parent), [item], f"{destination.container_id}.cache{self._last_file_number}"
             )
             status = entry.path.stat()
             entry.size, entry.modified_ns = status.st_size, status.st_mtime_ns
@@ -245,20 +245,20 @@ class Fetcher:
             if kind is Kind.CACHED_FILE and self._is_idle(key, entry)
         ]
 
-    async def _run_fetcher(self, to: Destination, directory: str, items: Iterable[Item], name: str) -> None:
+    async def _run_fetcher(self, destination: Destination, directory: str, items: Iterable[Item], name: str) -> None:
         """Run a fetcher process that downloads the items into `directory`. Raises LaunchError if it fails.
 
         `name` distinguishes the process from the others that the fork server runs.
         """
         flags = self._flags
-        plan = Plan(directory, tuple(items), to.user, flags.fetcher_stall_timeout, flags.frameworks_home)
+        plan = Plan(directory, tuple(items), destination.user, flags.fetcher_stall_timeout, flags.frameworks_home)
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
         environment[PLAN] = msgspec.json.encode(plan).decode()
 
-        status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", to.directory, environment))
+        status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", destination.directory, environment))
         if status != 0:
-            reason = _read_last_error_line(to.directory)
-            raise LaunchError(f"Failed to fetch all URIs for container '{to.container_id}': {reason}")
+            reason = _read_last_error_line(destination.directory)
+            raise LaunchError(f"Failed to fetch all URIs for container '{destination.container_id}': {reason}")
 
 
 def _choose_cache_directory(flags: AgentFlags) -> Path:
@@ -279,15 +279,15 @@ def _choose_cache_directory(flags: AgentFlags) -> Path:
 
 def _make_own_directory(path: Path) -> None:
     """Create a directory and its parents. Raises OSError if another user could replace anything along the path."""
-    for step in (*reversed(path.absolute().parents), path):
+    for directory in (*reversed(path.absolute().parents), path):
         with suppress(FileExistsError):
-            step.mkdir(0o755)
-        for status in (step.lstat(), step.stat()):  # a symbolic link itself, and its target
+            directory.mkdir(0o755)
+        for status in (directory.lstat(), directory.stat()):  # a symbolic link itself, and its target
             # In a sticky directory such as /tmp, other users can create files, but cannot replace ours.
             others_can_replace = status.st_mode & stat.S_IWOTH and not status.st_mode & stat.S_ISVTX
             has_foreign_owner = status.st_uid not in (0, os.geteuid())
             if has_foreign_owner or (others_can_replace and stat.S_ISDIR(status.st_mode)):
-                raise PermissionError(f"another user can change {step}")
+                raise PermissionError(f"another user can change {directory}")
 
 
 def _read_last_error_line(sandbox: str) -> str:
