@@ -74,7 +74,7 @@ def reject_if_executor_unavailable(
     Returns None if the tasks can run. `info` describes the executor that the tasks ask for. `executor` is the agent's
     record of that executor, or None if the agent has not started it.
 
-    `should_be_running` means that the master believes that the executor is running already. In that case the agent must
+    `expected` means that the master believes that the executor is running already. In that case the agent must
     not start a new executor, because the master has not accounted for a new executor's resources.
     """
     if problem := explain_unsupported_executor(info):
