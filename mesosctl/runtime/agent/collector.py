@@ -81,7 +81,7 @@ class _Round:
     """If set, the round frees only this disk."""
     removed: int = 0
     """The number of items deleted so far."""
-    undecided: set[int] = field(default_factory=set)
+    undecided_devices: set[int] = field(default_factory=set)
     """The disks with an item that may or may not be garbage, because its owner is still waiting for an answer."""
 
     def find_disks_under_pressure(self, places: Iterable[Path], min_pressure: Pressure) -> dict[int, DiskSpace]:
@@ -298,7 +298,7 @@ class Collector:
 
         A full disk waits only for `_ANSWER_TIMEOUT_SECONDS`. This method starts and resets that timer.
         """
-        if device not in round.undecided:
+        if device not in round.undecided_devices:
             self._undecided_since.pop(device, None)
             return False
         waited = self._monotonic() - self._undecided_since.setdefault(device, self._monotonic())
@@ -325,7 +325,7 @@ class Collector:
         for garbage in listed:
             disks = disks_by_places[garbage.places]
             if garbage.remove is None:  # the owner cannot say yet whether it is needed
-                round.undecided.update(disks)
+                round.undecided_devices.update(disks)
             elif disks:
                 deletable.append(garbage)
         return deletable
