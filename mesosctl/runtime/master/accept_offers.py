@@ -1,9 +1,9 @@
 """Handles a framework's ACCEPT call in the Mesos master.
 
 An ACCEPT names offers from one agent, and lists operations on their resources: launching tasks, reserving resources,
-creating volumes and so on. `OfferAcceptor` validates and performs the operations in order, each on what the earlier
-ones have `left`, and returns the rest to the allocator. A task that cannot be launched gets a status update that
-explains why.
+creating volumes and so on. `OfferAcceptor` validates and performs the operations in order. `left` holds the offered
+resources that the operations have not used so far. Whatever is left at the end is returned to the allocator. A task
+that cannot be launched gets a status update that explains why.
 """
 
 from __future__ import annotations
@@ -51,17 +51,17 @@ class OfferAcceptor:
         self._offers = offers
         self._tasks = tasks
         self._offered_shared_volumes = NOTHING
-        """The shared volumes in the offers of the current ACCEPT, including those that its operations have created.
+        """The shared volumes in the offers of the current ACCEPT, including any that its operations have created.
 
-        Several tasks can use a shared volume at once, and Mesos counts one *copy* of it for each. An offer contains one
-        copy, but the tasks of the ACCEPT may use more.
+        Several tasks can use a shared volume at once, and Mesos counts one *copy* of the volume for each task. An offer
+        contains only one copy. If the ACCEPT launches several tasks on the volume, the master adds the missing copies.
         """
 
     def accept(self, framework: Framework, call: Call.Accept) -> None:
         """Use up the offers, perform the call's operations on them, and free the resources that remain.
 
-        If the offers are invalid, the whole call is refused. A call without operations, or with a LAUNCH of no tasks,
-        amounts to declining the offers.
+        If the offers are invalid, the whole call is refused. A call without operations, or with an empty LAUNCH, has
+        the same effect as declining the offers.
         """
         ids = [offer_id.value for offer_id in call.offer_ids]
         problem = validate_offers(ids, self._state.offers, framework) if ids else "No offers specified"
@@ -86,8 +86,8 @@ class OfferAcceptor:
         if left:
             self._state.allocator.recover_resources(framework.id, agent.id, left, call.filters or Filters())
             if len(agent.tasks) > tasks_before:
-                # Offer the rest again soon, even if the call has no filter: the framework's next task may be waiting
-                # for it.
+                # A task was launched, and the framework's next task may be waiting for the rest of the resources. So
+                # offer the rest again soon, even if the call has not set a short refusal time in `filters`.
                 self._offers.on_resources_freed(agent.id)
 
     def _perform_operation(
@@ -136,9 +136,9 @@ class OfferAcceptor:
         executor: ExecutorInfo,
         left: Resources,
     ) -> Resources:
-        """Validate and authorize a task group, record it, and send it to the agent. Return what is left.
+        """Validate and authorize a task group, record it, and send it to the agent. Return what is left of the offers.
 
-        If the group or any of its tasks is rejected, all of them get TASK_ERROR and no resources are used.
+        If the group or any of its tasks is rejected, all its tasks get TASK_ERROR and no resources are used.
         """
         if executor.framework_id is None:
             executor = replace(executor, framework_id=framework.framework_id)
@@ -163,7 +163,7 @@ class OfferAcceptor:
         return left + copies - used
 
     def _find_extra_shared_copies(self, tasks: Iterable[TaskInfo], left: Resources) -> Resources:
-        """Return the copies of shared volumes that the tasks need beyond those that are left.
+        """Return the additional copies of shared volumes that the tasks need, because `left` has too few.
 
         Only volumes that were in the offers of this ACCEPT can be copied.
         """
@@ -172,7 +172,7 @@ class OfferAcceptor:
         except ResourcesError:
             # Invalid resources are rejected later, by the validation.
             return NOTHING
-        # Of the missing copies, keep those whose volume is among the offered ones.
+        # Keep only the missing copies of volumes that were offered.
         missing = needed - left
         return missing.filter(
             lambda volume: bool(self._offered_shared_volumes.filter(lambda offered: offered == volume))
@@ -205,10 +205,10 @@ class OfferAcceptor:
     def _convert_resources(
         self, framework: Framework, agent: RegisteredAgent, operation: Offer.Operation, left: Resources
     ) -> Resources:
-        """Perform an operation that converts resources, such as RESERVE or CREATE, and return what is left.
+        """Perform an operation that converts resources, such as RESERVE or CREATE. Return what is left of the offers.
 
-        The agent stores the result. If the operation is invalid or cannot be applied, it is reported as failed and
-        nothing changes.
+        The agent is told to store its converted resources. If the operation is invalid or cannot be applied, it is
+        reported as failed and nothing changes.
         """
         problem = (
             validate_operation(operation, framework, agent)
@@ -236,7 +236,9 @@ class OfferAcceptor:
     def _refuse_call(
         self, framework: Framework, ids: Iterable[str], operations: Iterable[Offer.Operation], message: str
     ) -> None:
-        """Refuse a whole ACCEPT: take back those of its offers that the framework has, and drop its tasks."""
+        """Refuse a whole ACCEPT. Take back the named offers that the framework holds, and send TASK_DROPPED for each
+        task.
+        """
         for offer_id in ids:
             if offer := framework.offers.get(offer_id):
                 self._offers.give_back(offer)
@@ -275,12 +277,14 @@ class OfferAcceptor:
 
 
 def _is_new_executor(executor: ExecutorInfo | None, framework: Framework, agent: RegisteredAgent) -> bool:
-    """Return whether a launch starts this executor. A command task (`executor` is None) always starts its own."""
+    """Return whether a launch starts a new executor. A command task (`executor` is None) always starts a new
+    executor.
+    """
     return executor is None or (framework.id, executor.executor_id.value) not in agent.executors
 
 
 def set_allocation_role(operation: Offer.Operation, role: str) -> Offer.Operation:
-    """Return the operation with `allocation_info` set in all its resources, to the role of its offers.
+    """Return the operation with `role`, the role of the offers, set in the `allocation_info` of all its resources.
 
     Frameworks without the MULTI_ROLE capability always omit that field, and other frameworks may omit it. A role that a
     framework has set is not changed.

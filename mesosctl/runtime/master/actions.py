@@ -58,7 +58,8 @@ class ProbeHost(NamedTuple):
     stream: str | None
     """The agent's stream, if it has one.
 
-    If the host's TCP stack has acknowledged everything sent on the stream, no connection to the port is needed.
+    If the host's TCP stack has acknowledged everything sent on the stream, the host is alive. The probe then does not
+    need to connect to `port`.
     """
 
 
@@ -76,7 +77,10 @@ class HostAnswer(Enum):
 
 
 class Persist(NamedTuple):
-    """Write these changes to the registry, and tell the `Master` when that is done. Only one is pending at a time."""
+    """Write these changes to the registry, and tell the `Master` when that is done.
+
+    Only one `Persist` is pending at a time.
+    """
 
     changes: Changes
 
@@ -125,5 +129,6 @@ class FrameworkRemoved(NamedTuple):
 Change = TaskAdded | TaskUpdated | AgentAdded | AgentRemoved | FrameworkAdded | FrameworkUpdated | FrameworkRemoved
 """A change that is reported to subscribed operators.
 
-The records in it are live and keep changing, so a receiver must read them at once.
+The task, agent or framework in it is the master's own mutable record, not a copy. A receiver must read the record at
+once, before it changes again.
 """

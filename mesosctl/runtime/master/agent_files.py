@@ -1,8 +1,8 @@
 """A proxy in the Mesos master for requests to agents: their state, their sandbox files, and their operator API.
 
-With it, a browser or a laptop only needs to reach the masters. A master that runs with `--logins` never forwards a
-user's password. It *delegates* instead: it sends a token for that user which only that agent accepts. The agent then
-decides what the user may do.
+With this proxy, a browser or a laptop only needs to reach the masters. A master that runs with `--logins` never
+forwards a user's password. It *delegates* instead: it sends the agent a signed token that names the user. The token is
+valid only on that agent. The agent then decides what the user may do.
 """
 
 from __future__ import annotations
@@ -41,7 +41,9 @@ _NO_SCRIPT_HEADERS = {
 _PIECE_BYTES = 2**16
 _TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5, sock_read=30)
 _CALL_TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=5)
-"""API calls have no read timeout, because they may wait for a container or attach to a silent one."""
+"""API calls have no read timeout. A call may wait for a container to exit, or follow a container that prints
+nothing.
+"""
 
 
 def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) -> list[web.RouteDef]:
@@ -139,10 +141,11 @@ async def _forward_request(
 async def ask_agent(
     session: aiohttp.ClientSession, url: URL, call: web.Request | None, hostname: str, choice: TlsChoice
 ) -> aiohttp.ClientResponse:
-    """Send a request to an agent and return the response. It is repeated if the agent turns out to use TLS.
+    """Send a request to an agent and return the response.
 
-    If `call` is given, its body is sent with POST; otherwise the request is a GET. A streamed body cannot be repeated.
-    Raise aiohttp.ClientError or OSError if the request fails.
+    If `call` is given, its body is sent with POST; otherwise the request is a GET. The agent may expect TLS where the
+    master has tried plain HTTP, or the reverse. A request that fails after connecting is therefore repeated once,
+    unless its body is a stream. Raise aiohttp.ClientError or OSError if the request fails.
     """
     is_stream = call is not None and call.content_type == MediaType.RECORDIO
     body: aiohttp.StreamReader | bytes | None = None
@@ -163,6 +166,6 @@ async def ask_agent(
         except aiohttp.ClientConnectorError:
             raise
         except aiohttp.ClientError:
-            # `record_failure` returns whether another try may use the other protocol, which is so at most once.
+            # `record_failure` returns True if a second try may use the other protocol. It does so at most once.
             if is_stream or not choice.record_failure():
                 raise

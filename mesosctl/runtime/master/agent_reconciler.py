@@ -1,13 +1,14 @@
 """Updates the Mesos master's records of tasks and executors from what an agent reports when it registers.
 
-The agent is always right. Tasks that it no longer has are reported to their frameworks as ended. Tasks that the master
-did not know are added, which happens after a master failover, or when an unreachable agent returns.
+The agent is always right. If the agent no longer has a task, the task is reported to its framework as ended. If the
+agent has a task that the master does not know, the task is added. That happens after a master failover, or when an
+unreachable agent returns.
 
-After a failover, agents are also the only ones that remember the tasks and frameworks that ended before. They report
-these separately, as their *history*.
+A new master also does not know the tasks and frameworks that ended before the failover. Agents remember these, and
+report them in a separate message, their *history*.
 
-A task's `told` is the status that was last sent to its framework. `recover=False` keeps the resources of a removed task
-or executor from being returned to the allocator.
+The allocator is told about the agent only after this reconciliation. So tasks and executors are removed with
+`recover=False`, which means that their resources are not returned to the allocator.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ class AgentReconciler:
         self._frameworks = frameworks
 
     def reconcile(self, agent: RegisteredAgent, message: agent_protocol.Register, *, was_unreachable: bool) -> None:
-        """Replace the master's records of the agent's tasks and executors by those in its registration."""
+        """Replace the master's records of the agent's tasks and executors with what the agent's registration lists."""
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
         ids |= {executor.framework_id.value for executor in message.executors}
@@ -69,9 +70,9 @@ class AgentReconciler:
     ) -> Framework | None:
         """Return the framework of a task or executor that the agent runs.
 
-        If the master does not know the framework, it is recreated from the agent's description in `infos`. Return None
-        if there is no such description, or if the framework has completed. In the second case, the agent is told to
-        shut the framework down.
+        If the master does not know the framework, it recreates the framework from the agent's description in `infos`.
+        Return None if there is no such description. Also return None if the framework has completed, and tell the agent
+        to shut that framework down.
         """
         if framework := self._state.frameworks.get(framework_id):
             return framework
@@ -87,10 +88,11 @@ class AgentReconciler:
     def _reconcile_tasks(
         self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask], was_unreachable: bool
     ) -> None:
-        """Bring the master's records of the agent's tasks in line with the `reported` ones."""
+        """Make the master's records of the agent's tasks match the `reported` tasks."""
         reports = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
 
-        # The tasks that the master knows: drop those that the agent lacks, and repeat the kills that it has missed.
+        # The tasks that the master knows. Drop a task that the agent lacks, and repeat a kill that the agent has
+        # missed.
         for key, task in [*agent.tasks.items()]:
             if key not in reports:
                 self._drop_missing_task(self._state.frameworks[task.framework_id], task)
@@ -109,9 +111,9 @@ class AgentReconciler:
                 self._end_unreturned_task(framework, task)
 
     def _drop_missing_task(self, framework: Framework, task: MasterTask) -> None:
-        """Forget a task that the agent does not have, and send TASK_DROPPED unless it had ended.
+        """Forget a task that the agent does not have, and send TASK_DROPPED unless the task had ended.
 
-        Either its launch never arrived, or its end has already been acknowledged.
+        Either the task's launch never reached the agent, or its end has already been acknowledged.
         """
         if not task.ended:
             message = "Reconciliation: Task is unknown to the agent"
@@ -123,7 +125,11 @@ class AgentReconciler:
         self._tasks.forget(task)
 
     def _end_unreturned_task(self, framework: Framework, task: MasterTask) -> None:
-        """End an unreachable task whose agent has come back without it. Send TASK_GONE unless its end was reported."""
+        """End an unreachable task whose agent has come back without it.
+
+        Send TASK_GONE, unless the framework was already told that the task has ended. `task.told` is the status that
+        was last sent to the framework.
+        """
         if task.told_state not in TERMINAL:
             message = "Reconciliation: Task is unknown to the agent"
             status = self._state.make_status(
@@ -138,7 +144,7 @@ class AgentReconciler:
     def _add_reported_task(
         self, framework: Framework, agent: RegisteredAgent, report: agent_protocol.RunningTask, was_unreachable: bool
     ) -> None:
-        """Add a task that the master does not have as active, after a failover or the agent's return.
+        """Add a running or just ended task that the agent reports, and that the master does not list on that agent.
 
         If the task or its agent was unreachable, the framework gets a status update.
         """
@@ -155,8 +161,9 @@ class AgentReconciler:
         )
         self._tasks.add(framework, agent, task)
 
-        # If the agent was lost before or during a failover, this master has never known the task. The framework must
-        # still hear of it, or the task would run beside its replacement until the next reconciliation.
+        # If the agent was lost before or during a failover, this master has never known the task, so `unreachable_task`
+        # is None. The framework must still be told. Otherwise the task would run beside its replacement until the
+        # framework next asks for the states of its tasks.
         if unreachable_task or was_unreachable:
             status = self._state.make_status(
                 framework,
@@ -174,7 +181,7 @@ class AgentReconciler:
             task.statuses += (status,)
 
     def add_history(self, agent: RegisteredAgent, message: agent_protocol.History) -> None:
-        """Add the tasks and frameworks that ended before this master led. Those already known stay as they are.
+        """Add the tasks and frameworks that ended before this master became the leader. Known entries are not changed.
 
         The master's usual limits apply: `max_completed_frameworks` and `max_completed_tasks_per_framework`.
         """
@@ -192,7 +199,7 @@ class AgentReconciler:
                 self._keep_history(framework_id, ended)
 
     def _keep_history(self, framework_id: str, tasks: list[MasterTask]) -> None:
-        """Keep the ended tasks of a framework that this master does not know yet, in case it subscribes."""
+        """Keep the ended tasks of a framework that this master does not know yet, in case the framework subscribes."""
         options, histories = self._state.options, self._state.histories
         kept = histories.pop(framework_id, None) or deque(maxlen=options.max_completed_tasks_per_framework)
         kept += tasks

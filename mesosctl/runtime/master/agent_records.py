@@ -1,7 +1,7 @@
 """Stores the Mesos master's list of agents in the registry, its durable storage in ZooKeeper or a file.
 
-For each admitted agent there is one record, which also says since when the agent has been unreachable, if it is. A
-newly elected master reads the records to learn which agents to expect.
+Each admitted agent has one record. If the agent is unreachable, the record also says since when. A newly elected master
+reads the records to learn which agents to expect.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ class AgentRecord(Struct, frozen=True, omit_defaults=True):
     registered: float = field(name="registered")
     unreachable: float | None = field(name="unreachable", default=None)
     answers_probes: bool = field(name="answers_probes", default=False)
-    """Whether a master's probe of the agent's port has ever been answered.
+    """Whether the agent's host has ever answered when a master probed the agent's port.
 
-    If so, no firewall blocks the probes, and a later silence means that the host is lost.
+    If so, no firewall blocks the probes. When such a host stops answering, the master can conclude that it is lost.
     """
 
 
@@ -42,7 +42,7 @@ class AgentRecords:
         self._durable: dict[str, AgentRecord] = {}
 
     def recover(self) -> Iterator[tuple[RegisteredAgent, float | None]]:
-        """Yield each agent that earlier masters have stored, with the time at which it became unreachable, or None."""
+        """Yield each agent that earlier masters have stored, with the time when it became unreachable, or None."""
         self._durable = self._registrar.read_recovered(AGENTS)
         for agent_id, record in self._durable.items():
             total = Resources.from_messages(record.info.resources)
@@ -61,7 +61,7 @@ class AgentRecords:
     def store(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
         """Store an agent as admitted or, if `unreachable` is a time, as unreachable since then.
 
-        `done` is called once the record is durable, which is at once if the same record is stored already.
+        `done` is called once the record is durable. If the same record is stored already, `done` is called immediately.
         """
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable, agent.answers_probes)
         if record == self._durable.get(agent.id):

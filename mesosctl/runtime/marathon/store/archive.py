@@ -1,14 +1,17 @@
-"""An in-memory copy of Marathon's store, which turns changes of the state into keys and values to write.
+"""An in-memory copy of Marathon's store. It turns changes of Marathon's state into keys and values to write.
 
-`Archive` is built from all stored values (see `records.py` for their keys). It gives a new leader its snapshot, and
-gives the API old versions of apps, pods and groups. It does no I/O; `writer.py` does that.
+`Archive` is built from all stored values (see `records.py` for their keys). It gives a new leader the state to start
+from, and gives the API old versions of apps, pods and groups. It does no I/O; `writer.py` does that.
 
-The tree of groups is stored as flat tables of its current state, plus one *change* (a `TreeChange`) for each version of
-the root group. An earlier tree is rebuilt by undoing changes. An *item* is an app or a pod. Each version of an item is
-stored once, as a *definition*, under a key such as `app:<id>@<version>`.
+Apps and pods are arranged in a tree of groups, whose root gets a new version with every edit. The store has the current
+tree as flat tables. It also has one `TreeChange` for each version, which lists what that version replaced. An earlier
+tree is rebuilt by undoing these changes.
 
-The last `max_versions` changes and the last `max_versions` definitions of each item are kept. So is everything that
-those changes, the instances and the running deployments refer to.
+An *item* is an app or a pod. Each version of an item is stored once, as a *definition*, under a key such as
+`app:<id>@<version>`.
+
+The archive keeps the last `max_versions` tree changes, and the last `max_versions` definitions of each item. It keeps
+an older definition or tree while a stored change, an instance or a running deployment refers to it.
 """
 
 from __future__ import annotations
@@ -70,15 +73,18 @@ _DISPENSABLE_PREFIXES = (
     records.SECRET,
     records.SUBSCRIBERS,
 )
-"""The key prefixes of the records without which Marathon can still lead."""
+"""The key prefixes of the records that Marathon can do without. If such a record is damaged, it is skipped."""
 _MAX_MERGED_BYTES = 64 * 1024
-"""The largest size of a merged change, far below the limit of a znode. Beyond it, a new merged change begins."""
+"""The largest size of a merged tree change, far below the size limit of a ZooKeeper node.
+
+Two changes are not merged if the result would be larger.
+"""
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
 """Values to write, by key. None deletes the key."""
 Failure = dict[str, Any]
 DefinitionCache = dict[str, Any]
-"""A cache of decoded definitions by key, so that trees that are read together share them."""
+"""A cache of decoded definitions by key. Trees that are read with the same cache share their definition objects."""
 
 
 class Archive:
@@ -87,21 +93,23 @@ class Archive:
     def __init__(self, values: dict[str, bytes], max_versions: int) -> None:
         """Load `values`, which are all the keys and values of the store.
 
-        Raise msgspec.MsgspecError or zlib.error if the tree or an instance is damaged, because without them Marathon
-        would kill running tasks and destroy their volumes. Other records that cannot be read are skipped, and listed in
-        `unreadable`.
+        Raise msgspec.MsgspecError or zlib.error if the tree or an instance is damaged. Marathon must not start without
+        these records, because it would kill running tasks and destroy their volumes. Other damaged records are skipped,
+        and listed in `unreadable`.
         """
         self.unreadable: dict[str, str] = {}
-        """Why each skipped record cannot be read, by key. It stays in the store until its key is written again."""
+        """Why each skipped record cannot be read, by key. The record stays in the store until its key is written
+        again.
+        """
         self._max_versions = max_versions
         self._definitions: dict[str, bytes] = {}
         self._current = Tables()
         self._changes: dict[str, TreeChange] = {}
-        """The changes of the tree, by the root version that each led to, oldest first."""
+        """The changes of the tree, oldest first. The key is the root version that the change led to."""
         self._instances: dict[str, StoredInstance] = {}
         self._deployments: dict[str, StoredDeployment] = {}
         self._versions: dict[str, list[str]] = {}
-        """The stored versions of each app and pod, oldest first, by its key without a version (`app:<id>`)."""
+        """The stored versions of each app and pod, oldest first. The key has no version, as in `app:<id>`."""
         self._uses: Counter[str] = Counter()
         """How many of the stored changes and instances refer to each definition."""
 
@@ -142,9 +150,7 @@ class Archive:
         return {records.SUBSCRIBERS: encode_value(urls)}
 
     def record(self, changes: Sequence[StateChange]) -> Values:
-        """Apply these changes of Marathon's state to the archive, and return the values that must be written for
-        them.
-        """
+        """Apply these changes of Marathon's state to the archive, and return the values to write."""
         values: Values = {}
 
         for change in changes:
@@ -178,7 +184,7 @@ class Archive:
     def snapshot(self) -> Snapshot:
         """Return the state that a new leader starts with: tree, instances, deployments, histories and jobs.
 
-        A deployment is left out if one of its two trees can no longer be rebuilt.
+        A deployment is left out if its original tree or its target tree can no longer be rebuilt.
         """
         decoded: DefinitionCache = {}
         root = self._build_tree(self._current, decoded)
@@ -302,9 +308,9 @@ class Archive:
                 self.subscribers = decode_value(value, list[str])
 
     def _record_root_change(self, old: Group, new: Group, values: Values) -> None:
-        """Record a new tree: its new definitions, the changed entries of the tables, and the change itself.
+        """Record a new tree: its new definitions, the changed entries of the tables, and the `TreeChange`.
 
-        Then delete the changes and definitions that have become too old. All writes are added to `values`.
+        Then delete the tree changes and definitions that have become too old. All writes are added to `values`.
         """
         change, added = diff_trees(old, new)
         for item in added:
@@ -331,10 +337,11 @@ class Archive:
         self._forget_definitions([*_list_item_keys(change)], values)
 
     def _forget_changes(self, values: Values) -> None:
-        """Remove the changes beyond the last `max_versions`.
+        """Remove the tree changes that are older than the last `max_versions`.
 
-        The trees with which a running deployment begins and ends must stay readable. So an old change that must be
-        undone to reach such a tree is merged into its successor instead of being removed.
+        The original tree and the target tree of each running deployment must stay readable. Rebuilding such a tree
+        means undoing every later change. So an old change that is needed for this is not removed, but merged into the
+        next change.
         """
         needed = {
             version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
@@ -350,14 +357,15 @@ class Archive:
             if is_oldest and self._changes[version].previous not in needed:
                 self._forget_change(version, values)
             elif following != versions[-1]:
-                # Never merge into the newest change. Its deployment is recorded after it, so is not in `needed` yet.
+                # Never merge into the newest change. That would lose the tree just before it, which the new deployment
+                # starts from. This deployment is recorded only after the change, so its trees are not in `needed` yet.
                 self._merge_changes(version, following, values)
 
     def _merge_changes(self, version: str, following: str, values: Values) -> None:
-        """Merge a change into the following one, unless the result would be too large.
+        """Merge a tree change into the following change, unless the result would be too large.
 
-        The tree between the two changes can then no longer be rebuilt. In return, a stuck deployment does not keep old
-        definitions of other apps in the store.
+        The tree between the two changes can then no longer be rebuilt, so its definitions can be deleted. Without
+        merging, one stuck deployment would keep every later version of all other apps in the store.
         """
         later = self._changes[following]
         merged = merge_changes(self._changes[version], later)
@@ -372,16 +380,17 @@ class Archive:
         self._forget_change(version, values)
 
     def _forget_change(self, version: str, values: Values) -> None:
-        """Delete a change, and the old definitions that nothing else refers to."""
+        """Delete a tree change, and any old definitions that only this change referred to."""
         change = self._changes.pop(version)
         values[f"{records.CHANGE}{version}"] = None
         self._uses.subtract(_list_definition_keys(change))
         self._forget_definitions(_list_item_keys(change), values)
 
     def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
-        """Delete the definitions of these apps and pods that are too old and that nothing refers to.
+        """Delete the old definitions of these apps and pods, unless something still refers to them.
 
-        `items` are keys without a version. If an item has been removed, all its definitions count as too old.
+        `items` are keys without a version. A definition is old if it is not among the item's last `max_versions`. If an
+        item has been removed, all its definitions count as old.
         """
         for item in items:
             versions = self._versions.get(item, [])
@@ -397,7 +406,7 @@ class Archive:
                 self._versions.pop(item, None)
 
     def _record_instance(self, instance: Instance, values: Values) -> None:
-        """Record a new or changed instance, and its definition too if that is not stored yet."""
+        """Record a new or changed instance. Also record the definition that it runs, if that is not stored yet."""
         stored = StoredInstance(
             app=(instance.app.id, instance.app.version),
             since=instance.since,
@@ -506,7 +515,7 @@ class Archive:
 def _without_details(stored: StoredInstance) -> StoredInstance:
     """Return a smaller form of the instance: the statuses of its tasks lose their `data`, and long messages are cut.
 
-    These are the two fields whose size an executor chooses.
+    An executor can make these two fields as large as it likes.
     """
 
     def shorten(task: InstanceTask) -> InstanceTask:

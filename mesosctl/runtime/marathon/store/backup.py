@@ -1,8 +1,11 @@
 """Writes and reads backups of Marathon's store.
 
-A backup is a tar file with one member for each stored value, named after its URL-quoted key. Its checksum is a comment
-in the pax header, which earlier releases of mesosctl ignore. A member called `format`, which is not a valid key, marks
-a backup in a later format that this release cannot read.
+A backup is a tar file with one member for each stored value. The member's name is the URL-quoted key. The backup's
+checksum is stored as a comment in the tar's pax header, so that releases of mesosctl from before checksums can still
+read the file.
+
+A future release may change the format. It would mark such a backup with a member called `format`, which is not a valid
+key. This release refuses a backup with that member.
 """
 
 from __future__ import annotations
@@ -64,13 +67,13 @@ def read_backup(path: str) -> dict[str, bytes]:
             if content is not None:
                 values[unquote(member.name)] = content.read()
 
-        # tarfile takes a truncated file for one that has ended, so check that the end mark is there.
+        # tarfile does not notice if a file is cut off between two members, so check that the end mark is there.
         file.seek(tar.offset)
         if file.read(len(_TAR_END)) != _TAR_END:
             raise tarfile.ReadError(f"{path} is truncated or damaged")
         checksum = tar.pax_headers.get(_CHECKSUM_KEYWORD, "")
 
-    # A backup of an earlier release has no checksum, and is recognized by its keys.
+    # Backups from earlier releases have no checksum. Accept such a file only if all its members are named like keys.
     if checksum.startswith("sha256:"):
         if checksum != _compute_checksum(values):
             raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")

@@ -18,10 +18,10 @@ class JobArchive:
         self._values: dict[str, bytes] = {}
 
     def load(self, key: str, value: bytes) -> None:
-        """Take a value from the store, after checking that it can be decoded.
+        """Keep a value that was read from the store, after checking that it can be decoded.
 
-        Raise msgspec.MsgspecError or zlib.error if it is damaged, and ModelError if a job does not describe a valid
-        task.
+        Raise msgspec.MsgspecError or zlib.error if the value is damaged, and ModelError if a job does not describe a
+        valid task.
         """
         if key.startswith(JOB):
             make_job_app(decode_value(value, JobSpec))
@@ -30,7 +30,7 @@ class JobArchive:
         self._values[key] = value
 
     def record(self, change: JobChange) -> dict[str, bytes | None]:
-        """Apply a change, and return the key with the value to write, which is None for a deletion."""
+        """Apply a change, and return `{key: value}` to write to the store. A value of None deletes the key."""
         content: object
         match change:
             case JobChanged(id, content):
@@ -38,7 +38,8 @@ class JobArchive:
             case JobStateChanged(id, content):
                 key = JOB_STATE + id
             case _:
-                # A `JobsCurrent`, which marks the stored states of the jobs as up to date.
+                # The change is a `JobsCurrent`, which marks the stored job states as up to date. Restoring a backup
+                # removes that mark, because jobs may have run since the backup was made.
                 key, content = JOBS_CURRENT, True
 
         if content is None:

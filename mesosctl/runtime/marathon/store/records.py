@@ -75,16 +75,17 @@ class Handover(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class GroupNode(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
-    """A group without its content."""
+    """A group's own fields, without the apps, pods and groups inside it."""
 
     version: str = field(name="version", default="")
     dependencies: tuple[str, ...] = field(name="dependencies", default=())
 
 
 class TreeChange(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The difference between the root's version `previous` and the next one.
+    """The difference between the root's version `previous` and the next version.
 
-    For each changed id it has a pair of the old and the new value, with None where the item did not exist.
+    Each table maps a changed id to a pair of the old and the new value. None means that the app, pod or group did not
+    exist.
     """
 
     previous: str = field(name="previous")
@@ -121,7 +122,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The stored form of a `Deployment`. `original` and `target` are versions of the root."""
+    """The stored form of a `Deployment`. `original` and `target` are the root's versions before and after it."""
 
     version: str = field(name="version")
     original: str = field(name="original")
@@ -154,7 +155,7 @@ def decode_value(value: bytes, kind: type[T]) -> T:
 
 
 def is_key(name: str) -> bool:
-    """Return whether a name has the form of a key that a backup of the store can contain."""
+    """Return whether a name is a valid key for a backup of the store. That is any key except `handover`."""
     prefixes = (APP, POD, GROUP, CHANGE, INSTANCE, DEPLOYMENT, FAILURE, HISTORY, SECRET, JOB, JOB_STATE, JOBS_CURRENT)
     return name in (FRAMEWORK, SUBSCRIBERS) or name.startswith(prefixes)
 

@@ -17,9 +17,10 @@ from mesosctl.shared.marathon_model import App, Violation
 
 
 def find_size_violations(changes: Sequence[StateChange], max_bytes: int) -> Iterator[Violation]:
-    """Yield a violation for each value of these changes that takes more than `max_bytes`, including its key.
+    """Yield a validation error for each value of these changes that takes more than `max_bytes`, including its key.
 
-    This covers new definitions and groups, the change of the tree, secrets, jobs and deployments.
+    This covers new definitions of apps and pods, groups, secrets, jobs and deployments. It also covers the record that
+    lists what has changed in the tree of groups.
     """
     for change in changes:
         match change:
@@ -43,7 +44,10 @@ def find_size_violations(changes: Sequence[StateChange], max_bytes: int) -> Iter
 
 
 def _check_value_size(name: str, key: str, value: object, max_bytes: int) -> Iterator[Violation]:
-    """Yield a violation if the key and the encoded value are too large. `name` is what the message calls them."""
+    """Yield a violation if the key and the encoded value are too large together.
+
+    `name` describes the value in the message, as in "App /shop/db".
+    """
     size = len(quote(key, safe="")) + len(records.encode_value(value))
     if size > max_bytes:
         message = f"{name} takes {size} bytes of ZooKeeper's storage; the limit is {max_bytes} (--zk_max_node_size)"

@@ -1,8 +1,9 @@
 """Converts between Marathon's tree of groups and the flat tables in which it is stored.
 
-In memory, groups contain apps, pods and other groups. In the store, each of these has its own entry by id, so that a
-change writes only what differs. This module computes the `TreeChange` between two trees, applies and undoes it on the
-tables, and assembles a tree from its parts. `archive.py` is its main user.
+In memory, groups contain apps, pods and other groups. In the store, each app, pod and group has its own entry, so that
+an edit writes only what differs. A `TreeChange` lists the old and the new value of each entry that differs between two
+trees. This module computes such changes, applies and undoes them on the tables, and assembles a tree from its parts.
+`archive.py` is its main user.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ T = TypeVar("T")
 
 @dataclass
 class Tables:
-    """A tree in flat form: the version of each app and pod, and each group without its content, all by id."""
+    """A tree in flat form, by id: the version of each app and pod, and each group without its members."""
 
     apps: dict[str, str] = field(default_factory=dict)
     pods: dict[str, str] = field(default_factory=dict)
@@ -48,7 +49,7 @@ class Tables:
 
 
 def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
-    """Return the change from one tree to another, and the definitions that are new in the second."""
+    """Return the change from `old` to `new`, and the apps and pods that `new` has added or changed."""
     change = TreeChange(previous=old.version)
     added: list[App | Pod] = []
     for before, after in _pair_differing_groups(old, new):
@@ -63,7 +64,7 @@ def diff_trees(old: Group, new: Group) -> tuple[TreeChange, list[App | Pod]]:
 
 
 def merge_changes(first: TreeChange, second: TreeChange) -> TreeChange:
-    """Return a single change with the effect of two consecutive ones."""
+    """Return a single change that has the same effect as two consecutive changes."""
     return TreeChange(
         previous=first.previous,
         apps=_merge_pairs(first.apps, second.apps),
@@ -118,7 +119,8 @@ def _make_group(
 def _pair_differing_groups(old: Group | None, new: Group | None) -> Iterator[tuple[Group | None, Group | None]]:
     """Yield the old and the new form of each group that is not the same object in both trees.
 
-    One of the two is None if the group exists in only one tree. Shared subtrees are skipped.
+    The old or the new form is None if the group exists in only one tree. Trees are immutable, so a subtree that is the
+    same object in both is unchanged, and is skipped.
     """
     if old is new:
         return

@@ -1,10 +1,10 @@
 """Writes Marathon's changes to ZooKeeper or a file, in order, and calls back once they are stored.
 
-`Archive` turns each change into keys and values at once. `Writer.run` writes them in the background, and everything
-that has accumulated during one write goes into the next.
+`Archive`, the in-memory copy of the store, immediately turns each change into keys and values. `Writer.run` writes
+these values in the background. Values that are queued during one write are stored together in the next write.
 
-The writer also carries out a *handover*: a backup or a restore that one leader requests and the next performs when it
-opens the store.
+The writer also carries out a *handover*. That is a backup or a restore that one leader requests, and that the next
+leader performs when it opens the store.
 """
 
 from __future__ import annotations
@@ -33,7 +33,11 @@ class Writer:
     """Marathon's connection to its storage. `archive`, the content of the store, exists only after `open`."""
 
     def __init__(self, storage: Storage, max_versions: int, max_value_bytes: int | None = None) -> None:
-        """Create a writer. `max_value_bytes` limits a value with its key, and is None if the storage has no limit."""
+        """Create a writer.
+
+        `max_versions` is how many old versions of each app are kept. `max_value_bytes` limits the size of a value plus
+        its key, and is None if the storage has no limit.
+        """
         self._storage = storage
         self._max_value_bytes = max_value_bytes
         self._max_versions = max_versions
@@ -85,7 +89,7 @@ class Writer:
     async def run(self) -> None:
         """Write the queued values and call their callbacks, forever.
 
-        If the storage raises an error, it passes through, and none of the waiting callbacks is called.
+        An error of the storage is raised to the caller, and none of the waiting callbacks is called.
         """
         while True:
             await self._has_work.wait()
@@ -118,8 +122,9 @@ class Writer:
             log.error("The backup or restore requested from the previous leader failed: %s", error)
 
         if restored is not None:
-            # A storage may write in parts. If this leader dies halfway, the next one restores again. It must not
-            # overwrite the backup with the half-restored store, so take the backup out of the request first.
+            # The storage may split a large write into parts. If this leader dies halfway, the next leader repeats the
+            # handover. That leader must not overwrite the backup file with the half-restored store. So first reduce the
+            # request to the restore alone.
             await self._storage.apply(
                 {records.HANDOVER: records.encode_value(records.Handover(restore=handover.restore))}
             )
@@ -131,7 +136,8 @@ class Writer:
         await self._storage.apply({records.HANDOVER: None})
 
     def _validate_backup(self, values: dict[str, bytes], path: str) -> Archive:
-        """Return the archive of a backup's values, after checking that Marathon can store them and start with them.
+        """Return the archive of a backup's values, after checking that Marathon can store the values and start from
+        them.
 
         Raise OSError if a value is too large, unreadable or missing.
         """
@@ -154,9 +160,10 @@ class Writer:
 
 
 def _rank_for_writing(entry: tuple[str, bytes | None]) -> tuple[bool, bool]:
-    """Return a sort key that puts definitions of apps and pods before what refers to them, and deletions last.
+    """Return a sort key that puts definitions of apps and pods first, and deletions last.
 
-    The order matters because a storage may write a large change in parts.
+    The storage may split a large write into parts, and Marathon may die between them. With this order, no stored record
+    refers to a definition that is missing.
     """
     key, value = entry
     is_deletion = value is None
