@@ -45,8 +45,10 @@ class ExecTarget:
 def find_exec_target(
     connection: ClusterConnection, name: str, *, instance: str | None, container: str | None, agent_user: str | None
 ) -> ExecTarget:
-    """Choose a running container of the app or pod `name`, without changing anything. Raise MesosctlError if there is
-    none.
+    """Choose a running container of the app or pod `name`. Raise MesosctlError if no container is running.
+
+    `instance` and `container` narrow the choice, if the user has given them. `agent_user` is the user name for the
+    agent's API. Nothing is changed.
     """
     app = specs.state_of(connection.marathon, find(connection, name))
     see_why = f"see why: {connection.format_command(f'show {app.id}')}"
@@ -56,6 +58,7 @@ def find_exec_target(
     chosen_instance = choose_instance(app, instance)
     agent = TaskAgent(connection.make_agent_client_factory(chosen_instance, agent_user), chosen_instance.host)
     containers_by_task = agent.running_containers()
+    # The last argument tells `choose_task` whether a task is running.
     task, container_name = choose_task(app.id, chosen_instance, container, containers_by_task.__contains__)
     place = f"{app.id}, instance {chosen_instance.short} on {chosen_instance.host}"
     if container_name:

@@ -44,16 +44,21 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,), instance = plan.changes, plan.instance
-        # `asked_for_none` keeps the report from warning about an app that has zero instances.
+        # An app with zero instances normally gets a warning in the final report. Listing the app in
+        # `zero_instance_apps` suppresses that warning.
         tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
         specs.kill(connection.marathon, change.id, instance)
         title = f"kill {instance.task} on {instance.host}"
+        # The kill starts no deployment, hence None. Wait until the app is ready without the killed tasks.
         tracker.follow([change.id], None, title, Reached.READY, without=instance.tasks)
         return tracker.outcome
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if the task is unreachable, because it may then keep running alongside its replacement."""
+    """Return a warning if the instance is unreachable, because it may keep running alongside its replacement.
+
+    An app with persistent volumes needs no warning, because its replacement can only start on the same agent.
+    """
     if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
         return ()
     warning = warn_of_second_copy(spec["id"], [instance.host])

@@ -1,6 +1,6 @@
-"""Starts one run of a job in Marathon, and follows its output until it ends.
+"""Starts one run of a job in Marathon, and follows the run's output until the run ends.
 
-The job is either a stored one, or a temporary job that is created to run a command or an image once.
+The job is either already stored in Marathon, or is a temporary job that is created to run a command or an image once.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ class OneOffTask:
 class JobRunPlan(MarathonPlan):
     id: str
     title: str
-    """The id of a stored job, or else the command or the image."""
+    """What to call the job in messages: the id of a stored job, or the command or image of a temporary job."""
     temporary: dict[str, Any] | None = None
-    """The definition of a job that exists only for this run."""
+    """The definition of the temporary job, or None for a stored job."""
 
 
 @frozen()
@@ -46,7 +46,7 @@ class RunStarted:
 
 @frozen()
 class RunRemark:
-    """A message for the user about the run, as opposed to its output."""
+    """A message from mesosctl about the run, as opposed to the run's own output."""
 
     job: str
     text: str
@@ -64,14 +64,15 @@ RunEvent = RunStarted | RunRemark | RunStopped
 
 @frozen(kw_only=True)
 class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
-    """Runs a job once, and returns the run's status. A failed run is a result, and not an error. Ctrl-C stops the
-    run.
+    """Runs a job once, and returns the run's status.
+
+    A failed run is returned like any other, and raises no error. Ctrl-C stops the run.
     """
 
     job: str | OneOffTask
-    """The id of a stored job, or what to run instead."""
+    """The id of a stored job, or the command or image for a temporary job."""
     write: Write
-    """Receives the run's output, which can be too large to keep as events."""
+    """The function that receives the run's output. The output is not emitted as events, because it can be too large."""
     wait: bool = True
 
     def plan(self, connection: ClusterConnection) -> JobRunPlan:
@@ -80,6 +81,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             connection.refuse_images_without_docker([{"id": self.job, "container": jobs.job(self.job).run}])
             return JobRunPlan(id=self.job, title=self.job)
 
+        # A user who may deploy only to certain groups of apps must create the job in one of them, `deploy_group()`.
         task = self.job
         job = define_one_off_job(
             cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group()
@@ -97,7 +99,7 @@ class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
             jobs.put(plan.temporary, exists=False)
             return self._start_and_follow(jobs, plan.id, emit)
         finally:
-            # If this fails, Marathon removes the temporary job later.
+            # If this removal fails, Marathon itself removes the temporary job later.
             with suppress(MesosctlError):
                 jobs.destroy(plan.id, stop_runs=True)
 

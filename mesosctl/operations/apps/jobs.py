@@ -1,7 +1,8 @@
 """The operations that create, update and destroy jobs in Marathon.
 
-`ApplyJobs` serves `mesosctl job apply` and the jobs in the files of `app apply`. It first asks Marathon for a
-"verdict", the result of a dry run with any refusals and probable mistakes.
+`ApplyJobs` implements `mesosctl job apply`, and also handles the jobs in the files given to `app apply`. It first asks
+Marathon for a dry run, whose result is a `Verdict`. The verdict's `refusals` always stop the command. Its `mistakes`
+are settings that are probably wrong, and stop the command unless the user passes `--accept CODE`.
 """
 
 from __future__ import annotations
@@ -60,9 +61,9 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     """Creates or updates jobs. Nothing is stored unless Marathon accepts all the definitions."""
 
     definitions: Sequence[Definition]
-    """The jobs, as `definitions.jobs.as_jobs` returns them."""
+    """The definitions of the jobs, read from the user's files."""
     accepted: Collection[str] = ()
-    """The codes of the probable mistakes that the user accepts."""
+    """The codes that the user has given to `--accept`."""
     command: str = "job apply"
     """The command that the user has typed. An error message suggests repeating it with `--accept`."""
 
@@ -104,7 +105,8 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
     def _compare_jobs(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
         """Return the change for each definition, or raise one InvalidDefinition that lists all the invalid definitions.
 
-        Only a Marathon before 0.4 refuses definitions at this point, because it gives no verdict beforehand.
+        Normally the verdict has already refused invalid definitions. They get this far only with mesosctl's Marathon
+        before version 0.4, which cannot compute a verdict.
         """
         changes, problems = [], []
         for definition in self.definitions:
@@ -130,7 +132,7 @@ class JobRemovalPlan(MarathonPlan):
 
 @frozen(kw_only=True)
 class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemoval]]):
-    """Deletes jobs. It refuses a job with active runs, unless `stop_runs` is set."""
+    """Deletes jobs. A job that is running is refused, unless `stop_runs` is set."""
 
     ids: Sequence[str]
     stop_runs: bool = False
@@ -156,7 +158,8 @@ class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, Sequence[JobRemo
 def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
     """Return whether a job is created, updated or unchanged, with the diff of an update.
 
-    Marathon fills in the defaults on both sides of the comparison, so the client does not need to know them.
+    The new definition first goes through a dry run, in which Marathon fills in the defaults. The stored job has those
+    defaults too, so the two can be compared without knowing the defaults here.
     """
     after = _extract_definition(jobs.preview_put(definition.body, exists=stored is not None))
     if stored is None:
@@ -170,8 +173,8 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
 def _downgrade_old_mistakes(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
     """Return the verdict with the mistakes in unchanged jobs turned into warnings.
 
-    A mistake that is already stored should not stop the command. This matters for a Marathon before 0.4: its verdict is
-    computed locally, and treats every job and its mistakes as new.
+    A mistake that Marathon has already stored should not stop the command. Current versions of mesosctl's Marathon
+    apply that rule themselves. For versions before 0.4, the verdict is computed locally, and treats every job as new.
     """
     unchanged = {change.id for change in changes if change.kind == "none"}
     return msgspec.structs.replace(

@@ -1,7 +1,7 @@
 """The parts that the plans of all operations on apps, pods and groups have in common.
 
-A plan lists a `SpecChange` for each app or pod; a "spec" is its definition as JSON. It also carries the "verdict", the
-result of Marathon's dry run of the change.
+A plan lists a `SpecChange` for each app or pod. A "spec" is the JSON definition of an app or a pod. The plan also
+carries a `Verdict`, which is the result of Marathon's dry run of the change.
 """
 
 from __future__ import annotations
@@ -46,11 +46,11 @@ class SpecChange:
     after: Spec = field(default_factory=dict)
     """The definition that is sent to Marathon."""
     fields: tuple[str, ...] = ()
-    """The fields that differ."""
+    """The names of the fields that differ."""
     diff: tuple[str, ...] = ()
     """The differences as a unified diff, without secrets."""
     asks_for_none: bool = False
-    """Whether the user has asked for 0 instances."""
+    """Whether the user's definition explicitly sets the number of instances to 0."""
 
     @property
     def instances_before(self) -> int:
@@ -62,14 +62,15 @@ class SpecChange:
 
     @property
     def resumes(self) -> bool:
-        """Whether the change starts an app again that was scaled to zero by the rollback of a failed deployment."""
+        """Whether the change starts an app that the rollback of a failed deployment had scaled to zero."""
         return specs.is_suspended_by_rollback(self.before) and specs.instances_of(self.after, 0) > 0
 
 
 def compare_specs(before: Spec, after: Spec, *, whole: bool, kind: ChangeKind = ChangeKind.UPDATE) -> SpecChange:
-    """Return the change from one definition to another, which has the kind NONE if they do not differ.
+    """Return the change from one definition to another. Its kind is `kind`, or NONE if the definitions do not differ.
 
-    If `whole` is false, `after` is a partial definition, and the fields that it omits keep their values.
+    If `whole` is true, `after` replaces `before` entirely. Otherwise `after` is a partial definition, and the fields
+    that it omits keep their values.
     """
     fields = tuple(difference.field for difference in list_differences(after, before, whole=whole))
     return SpecChange(
@@ -87,7 +88,7 @@ class DestructionLosses:
     """The tasks and volumes that are lost when apps and pods are destroyed."""
 
     holdings: tuple[Holdings, ...] | None = None
-    """The tasks and volumes on the agents. It is None without an inventory, which is needed to find the agents."""
+    """The tasks and volumes on each agent, or None if the user has no inventory, which is needed to find the agents."""
     with_volumes: tuple[str, ...] = ()
     """The ids of the apps and pods that have persistent volumes."""
 
@@ -99,9 +100,11 @@ class AppsPlan(MarathonPlan):
     changes: tuple[SpecChange, ...] = ()
     verdict: Verdict = Verdict()
     accepted: tuple[str, ...] = ()
-    """The codes of the probable mistakes that the user has accepted."""
+    """The codes given to `--accept`. Each code overrides a likely mistake in a definition, which would stop the
+    command.
+    """
     replaced: tuple[deployments.RunningDeployment, ...] = ()
-    """The running deployments that this operation overrides."""
+    """The deployments in progress that this operation overrides."""
     warnings: tuple[str, ...] = ()
     losses: DestructionLosses | None = None
 
@@ -121,10 +124,11 @@ def add_verdict(
     accepted: Collection[str] = (),
     sources: Mapping[str, str] | None = None,
 ) -> AnyPlan:
-    """Return the plan with Marathon's verdict on `change`, and with the error that forbids the change, if any.
+    """Ask Marathon for a dry run of `change`, and return the plan with the resulting verdict.
 
-    `command` is the user's command, `accepted` has the codes given with `--accept`, and `sources` maps each id to the
-    file that defines it.
+    If the verdict forbids the change, the plan's `refusal` is set to the error that will stop the command. `command` is
+    the user's command, `accepted` has the codes given with `--accept`, and `sources` maps each id to the file that
+    defines it.
     """
     verdict = admission.fetch_verdict(connection, change)
     return replace(
@@ -139,11 +143,15 @@ def add_verdict(
 def find_losses(
     connection: ClusterConnection, doomed: Collection[Spec], groups: Collection[str] = ()
 ) -> DestructionLosses:
-    """Return the tasks and volumes that are lost with the apps and pods in `doomed`, or with these groups."""
+    """Return the tasks and volumes that are lost if the apps and pods in `doomed` are destroyed.
+
+    If `groups` are given, the agents are searched for everything in these groups instead.
+    """
     with_volumes = tuple(spec["id"] for spec in doomed if specs.has_volumes(spec))
     if not connection.cluster:
         return DestructionLosses(with_volumes=with_volumes)
-    # The client of the agents' trash also reports their live tasks and volumes.
+    # `connection.trash()` is the client for the agents' deleted volumes, but it also reports their running tasks and
+    # live volumes.
     trash = connection.trash()
     holdings = trash.holdings_below(list(groups)) if groups else trash.holdings_of(list(doomed))
     return DestructionLosses(holdings=tuple(holdings), with_volumes=with_volumes)

@@ -1,8 +1,11 @@
 """Carries out a release: deploys changed apps, pods and groups, waits until they work, and rolls back if they do not.
 
-`app apply` and `app run` use it with a `ReleasePlan`. The plan is sent in "waves", so that dependencies are ready
-before what needs them. `ReleaseRequests` makes the requests to Marathon, and `DeploymentTracker` follows the
-deployments and decides whether they have failed.
+`app apply` and `app run` use this module. The changes in a `ReleasePlan` are sent in batches, called "waves", so that
+an app starts only after its dependencies are ready. `ReleaseRequests` makes the requests to Marathon, and
+`DeploymentTracker` follows the deployments and decides whether they have failed.
+
+The tracker raises DeploymentError for any failure, including a timeout. It raises the subclass ReleaseFailed if one
+particular app is to blame, and the subclass DeploymentReplaced if someone else's deployment has taken over.
 """
 
 from __future__ import annotations
@@ -50,8 +53,8 @@ _ROLLBACK_RESULT_TEXTS = {
 class AppsRelease:
     """One release that is being applied.
 
-    `title` begins the heading of the progress output. With `creates_only`, as for `app run`, a new app gets its
-    instances in the same request that creates it.
+    `title` begins the heading of the progress output. `rolls_back` says whether a failed deployment is rolled back.
+    `creates_only` is set by `app run`, which only creates apps and must never overwrite an existing app.
     """
 
     def __init__(
@@ -74,7 +77,9 @@ class AppsRelease:
         self._rolls_back = rolls_back
 
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
-        # The fields in the user's files that Marathon ignores or drops. The final report repeats them.
+        # `plan.verdict` is the result of Marathon's dry run. Some of its warnings are repeated in the final report:
+        # fields in the user's files that Marathon ignores, and risks to data. The verdict also shows which apps ask for
+        # a URL that the cluster cannot serve. Such a URL does not fail the release.
         self._lost_fields = list_lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,
@@ -87,7 +92,7 @@ class AppsRelease:
         )
 
     def deploy(self) -> None:
-        """Send the waves one after another, and wait for each.
+        """Send the waves one after another, and wait for each wave.
 
         On failure, raise a MesosctlError whose message lists what has been rolled back.
         """
@@ -107,8 +112,9 @@ class AppsRelease:
     def await_unchanged(self, reached: Reached, *, reports_all: bool = False) -> None:
         """Wait for the apps that the release left unchanged, if they are not working yet, and report them.
 
-        An app that matches its file may still be deploying or broken, after an earlier run that was not rolled back.
-        With `reports_all`, the apps that already work are reported too. `reached` is the state to report.
+        An app that matches its file may still be deploying or broken, if an earlier command failed and was not rolled
+        back. With `reports_working_apps`, the apps that already work are reported too. `reached` is the state that the
+        reports announce, such as "ready".
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
         judgement = self.tracker.make_lenient_judgement(unchanged)
@@ -137,10 +143,10 @@ class AppsRelease:
 
     @contextmanager
     def _roll_back_on_refusal(self) -> Iterator[None]:
-        """Roll back what has been sent so far, if a request in the `with` block is refused.
+        """Roll back what has been sent so far, if Marathon refuses a request in the `with` block.
 
-        Marathon may refuse a request that passed its dry run, if someone else has changed something since. Nothing is
-        rolled back if it is unknown whether the request arrived.
+        Marathon may refuse a request that passed the dry run, if someone else has changed something since. If the
+        connection fails, so that Marathon may or may not have received the request, nothing is rolled back.
         """
         try:
             yield
@@ -153,8 +159,10 @@ class AppsRelease:
             raise
 
     def _await_sent(self, *, is_last: bool) -> None:
-        """Wait until the deployments sent so far have succeeded. If they fail, roll back if that is enabled, and
-        raise.
+        """Wait until the deployments sent so far have succeeded.
+
+        If they fail, roll them back (if `rolls_back` is set), and raise MesosctlError. `is_last` is true after the last
+        wave.
         """
         deployments = [deployment for deployment, _ in self._requests.sent]
         title = f"{self._title}, deployment {', '.join(deployment.id for deployment in deployments)}"
@@ -184,7 +192,7 @@ class AppsRelease:
     def _roll_back(self, cause: MesosctlError) -> MesosctlError:
         """Roll the release back, and return the error that ends the command."""
         requests = self._requests
-        # Secrets are not restored, so the user is told which of them keep their new values.
+        # This rollback does not restore changed secrets. List them, to tell the user that they keep their new values.
         secrets = self._plan.secret_undo.report_as_kept()
         try:
             retry_while_unavailable(requests.roll_back)
@@ -199,7 +207,7 @@ class AppsRelease:
         is_complete = skipped_results.isdisjoint(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
 
-        # Add the current state of each app that should still have instances.
+        # Add the current state of each app whose target instance count (`wanted`) is above zero.
         summaries = {
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
@@ -220,8 +228,8 @@ class AppsRelease:
         return _ROLLBACK_RESULT_TEXTS[result]
 
     def _await_rollback(self) -> tuple[AppReport, ...]:
-        """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the remaining
-        apps.
+        """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the apps that
+        remain.
         """
         results, rollback_deployments = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
@@ -233,6 +241,7 @@ class AppsRelease:
                 remaining, rollback_deployments, f"roll back {', '.join(remaining)}", WaitGoal(), judgement=judgement
             )
             reports = self.tracker.make_rollback_reports()
+
         if destroyed := [id for id in results if results[id] is RollbackResult.DESTROYED]:
             self.tracker.watch(destroyed, rollback_deployments, "", WaitGoal(gone=True))
         return reports
@@ -265,7 +274,7 @@ class AppsRelease:
 
 
 def make_rolled_back_error(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
-    """Return the error for a failed release, with a line for each thing that was rolled back."""
+    """Return the error for a failed release. `lines` has a line for each thing that was rolled back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
     what = "\n  ".join([cause.what, *lines])
     # The advice for a timeout is to keep waiting, which makes no sense after a rollback.
@@ -278,14 +287,16 @@ def make_failed_rollback_error(
     """Return the error for a rollback that did not complete.
 
     `cause` is why the release failed, and `error` is why the rollback failed. `lines` describes each changed secret,
-    because the secret's new value may break the old definition too.
+    because a secret's new value may break the old definition too.
     """
     what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
     return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.format_command('list')}")
 
 
 def _is_unsettled(app: AppState) -> bool:
-    """Return whether an app is deploying, crashing or not ready, or nothing listens behind its VIP."""
+    """Return whether an app is deploying, crashing or not ready, or does not listen on the port behind its virtual
+    IP.
+    """
     has_dead_vip = app.diagnosis and app.diagnosis.cause == PORT_CLOSED
     return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip)
 
@@ -293,7 +304,7 @@ def _is_unsettled(app: AppState) -> bool:
 def _starts_new_code(change: SpecChange) -> bool:
     """Return whether a change starts instances of a definition that has not proven to work.
 
-    Scaling up from zero counts, because no running instance shows that the definition works.
+    Scaling up from zero counts as such a change, because no running instance shows that the definition works.
     """
     is_proven = change.kind is ChangeKind.SCALE and specs.instances_of(change.before) > 0
     return specs.instances_of(change.after) > 0 and not is_proven

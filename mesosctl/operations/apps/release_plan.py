@@ -1,7 +1,7 @@
-"""Plans a release, the deployment of the apps, pods and groups in a user's files. It changes nothing.
+"""Plans a release: the deployment of the apps, pods and groups in a user's files. Nothing is changed here.
 
-`app apply` and `app run` first work out the changes, with the help of `DesiredTree`. `complete_plan` then adds
-Marathon's "verdict" (the result of its dry run) and warnings. It also divides the changes into "waves", which are sent
+`app apply` and `app run` first work out the changes, with the help of `DesiredTree`. `complete_plan` then has Marathon
+validate the changes in a dry run, whose result is a `Verdict`. It also divides the changes into "waves", which are sent
 one after another so that dependencies come first. `release.py` carries out the plan.
 """
 
@@ -40,7 +40,7 @@ class GroupChange:
 
     id: str
     before: tuple[str, ...] | None
-    """The group's current dependencies, or None if it is new."""
+    """The group's current dependencies, or None if the group is new."""
     after: tuple[str, ...]
 
 
@@ -48,13 +48,15 @@ class GroupChange:
 class ReleasePlan(AppsPlan):
     groups: tuple[GroupChange, ...] = ()
     waves: tuple[tuple[SpecChange, ...], ...] = ()
-    """The changes in the order in which they are sent. Each wave must be ready before the next one."""
+    """The changes in the order in which they are sent. Each wave must be ready before the next wave is sent."""
     old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """For each app that is not restarted, the names of the secrets whose old values its instances still use."""
+    """For each app that is not restarted, the names of the changed secrets whose old values its instances still use."""
     secret_undo: SecretUndo = SecretUndo()
+    """The changed secrets that the restarted apps will get. If the release fails, these secrets may be the cause."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """For each app or pod, the agents (by hostname) on which it must start, because `volume restore` has put data for
-    it there.
+    """The hostnames of the agents on which an app or pod must start, by id.
+
+    `mesosctl volume restore` has put the data for its volumes on these agents.
     """
 
     @property
@@ -64,10 +66,10 @@ class ReleasePlan(AppsPlan):
 
 
 class DesiredTree:
-    """The definitions in the user's files, next to those that Marathon has stored (`present`).
+    """The definitions in the user's files, together with the definitions that Marathon has stored (`present`).
 
     A "member" is a single app, pod or group, at any depth of nesting. The constructor raises UsageError if an id is
-    defined twice, and RefusedError if an id is used for two of these kinds.
+    defined twice. It raises RefusedError if an id would change its kind, for example from an app to a pod.
     """
 
     def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
@@ -90,7 +92,8 @@ class DesiredTree:
                 yield GroupChange(id=group.id, before=before, after=after)
 
     def _refuse_conflict(self, member: Definition) -> None:
-        """Raise RefusedError if the member's id is already used for another kind, such as an app's id for a pod.
+        """Raise RefusedError if the member's id already belongs to another kind, such as an app when the member is a
+        pod.
 
         Likewise, none of the groups above the member may have the id of an app or a pod.
         """
@@ -126,9 +129,9 @@ def complete_plan(
 ) -> AnyRelease:
     """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict, the waves and the warnings.
 
-    `judged` lists the changes that Marathon is asked to check. `accepted` has the codes that the user gave to
-    `--accept`. If the verdict forbids the release, the plan is returned early, with the error in `refusal` and without
-    waves.
+    `changes_to_validate` are sent to Marathon's dry run. The verdict lists likely `mistakes` in the definitions, which
+    stop the command unless their codes are in `accepted`, the values of `--accept`. If the verdict forbids the release,
+    the returned plan has the error in `refusal`, and has no waves.
     """
     pruned = tuple(change.id for change in plan.select_changes(ChangeKind.DESTROY))
     change = Change(
@@ -144,7 +147,8 @@ def complete_plan(
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
 
-    # Check that no new app would start on another agent than the one where `volume restore` has put its data.
+    # `mesosctl volume restore` leaves an app's data in an agent's trash, where it waits until the app starts there. It
+    # is a mistake if a new app would start without that data, for example on another agent.
     trashed = TrashedData.fetch(connection, plan.released, accepted)
     verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.find_mistakes()))
     plan = replace(
@@ -182,7 +186,7 @@ def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]
     """Return the verdict without the consequences that it predicts for unchanged apps.
 
     The dry run assumes that every definition is sent, and may predict, for example, that an app loses a service port.
-    But an app that matches its file is not sent, so nothing happens to it.
+    But an app that matches its file is not sent, so nothing happens to that app.
     """
     ids = {change.id for change in unchanged}
     consequences = tuple(
@@ -195,7 +199,8 @@ def _clear_unsent_consequences(verdict: Verdict, unchanged: Sequence[SpecChange]
 def _select_groups_to_check(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
     """Yield the definitions of the groups that Marathon's dry run must check.
 
-    A group that only holds its members is left out. No request is sent for it, so the user needs no rights to it.
+    A group is left out if it needs no request and has no fields besides its id, its subgroups and its dependencies. The
+    dry run would otherwise check the user's permissions for a group that is not changed.
     """
     changed = {change.id: change.after for change in changes}
     for group in tree.groups:
@@ -207,9 +212,9 @@ def _select_groups_to_check(tree: DesiredTree, changes: Sequence[GroupChange]) -
 
 
 def _warn_of_suspended_apps(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
-    """Yield a warning for each unchanged app that stays at zero instances although its file does not ask for that.
+    """Yield a warning for each unchanged app that stays at zero instances although its file does not ask for zero.
 
-    Changed apps get this warning after they are deployed.
+    Changed apps get the same warning later, in the report on their deployment.
     """
     for change in plan.select_changes(ChangeKind.NONE):
         if specs.instances_of(change.before) == 0 and not change.asks_for_none:
@@ -228,8 +233,9 @@ def _split_into_waves(
 ) -> tuple[tuple[SpecChange, ...], ...]:
     """Split changes into waves that are sent one after another, so that dependencies come first.
 
-    Marathon orders dependencies only within one deployment, and each pod gets a deployment of its own. So only a
-    dependency that involves a pod needs a new wave. `groups` has the dependencies of each group, by id.
+    Marathon respects dependencies only within one deployment. All apps of a wave share a deployment, but each pod gets
+    its own. So only a dependency that involves a pod needs a new wave. `group_dependencies` has the dependencies of
+    each group, by id.
     """
     # Each edge is (id, the id that it depends on, whether either of the two is a pod).
     edges: list[tuple[str, str, bool]] = []
@@ -243,7 +249,7 @@ def _split_into_waves(
     wave_by_id = {change.id: 0 for change in changes}
     if any(has_pod for _, _, has_pod in edges):
         # Move each change to the wave of its dependency, or to the next wave if a pod is involved. The number of rounds
-        # is fixed, so this ends even with cyclic dependencies, which Marathon refuses.
+        # is fixed, so this loop ends even if the dependencies form a cycle. Marathon refuses such a cycle anyway.
         for _ in changes:
             for id, needed_id, has_pod in edges:
                 wave_by_id[id] = max(wave_by_id[id], wave_by_id[needed_id] + 1 if has_pod else wave_by_id[needed_id])

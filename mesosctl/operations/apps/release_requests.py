@@ -1,14 +1,15 @@
-"""Sends the requests to Marathon that carry out a release, and those that roll it back.
+"""Sends the requests to Marathon that carry out a release, and the requests that roll it back.
 
-A release is the set of changes to apps, pods and groups that `app apply` or `app run` has planned. `release.py` drives
-it. All apps go into one deployment, which Marathon accepts or refuses as a whole, and orders by their dependencies.
-Each pod needs a deployment of its own. So if a dependency involves a pod, the release is sent in several "waves", one
-after the other.
+A release is the set of changes to apps, pods and groups that `app apply` or `app run` has planned. All apps go into one
+deployment. Marathon accepts or refuses that deployment as a whole, and starts its apps in the order of their
+dependencies. Each pod needs its own deployment. So if a dependency involves a pod, `release.py` sends the release in
+several "waves", one after the other.
 
-The best way to roll back is to cancel a deployment, because that keeps the old instances that still run. But cancelling
-also destroys whatever the deployment created. A new app or pod with persistent volumes is therefore first created with
-zero instances. Cancelling then only suspends it, even if someone else cancels. That first definition has a label, which
-tells the next release to resume the app.
+The best way to roll back is to cancel the deployment, because that keeps the old instances that still run. But
+cancelling also destroys whatever the deployment created, including persistent volumes. A new app or pod with volumes is
+therefore created in advance, with zero instances. Whoever cancels the real deployment then only returns the app to zero
+instances, and the app is "suspended". The zero-instance definition has a label that tells the next release to start the
+app again.
 """
 
 from __future__ import annotations
@@ -44,8 +45,8 @@ Sent = tuple[Deployment, Sequence[SpecChange]]
 class ReleaseRequests:
     """Sends the requests of one release, and remembers them so that they can be rolled back.
 
-    If Marathon refuses a request, the method raises that error. `has_changed` then says whether there is anything to
-    roll back. `creates_only` is for `app run`, which must not overwrite an existing app.
+    If Marathon refuses a request, the method that sent the request raises Marathon's error. `creates_only` is set by
+    `app run`, which must not overwrite an existing app.
     """
 
     def __init__(self, marathon: MarathonClient, plan: ReleasePlan, *, force: bool, creates_only: bool) -> None:
@@ -69,14 +70,15 @@ class ReleaseRequests:
 
     @property
     def has_changed(self) -> bool:
+        """Whether any request has changed something in Marathon, so that there is something to roll back."""
         return bool(self._changed_groups or self._prepared or self.sent)
 
     def prepare(self) -> None:
-        """Do what must precede the deployments.
+        """Send the requests that must precede the deployments.
 
-        This sets the dependencies of groups. New apps and pods that have volumes are created, but with zero instances.
-        If `volume restore` has put data for an app on some agents (`plan.places`), the app's volumes are reserved on
-        those agents.
+        Set the dependencies of groups, and create the new apps and pods that have volumes, with zero instances.
+        `plan.places` lists the agents on which `mesosctl volume restore` has put data for an app. Reserve that app's
+        volumes on those agents.
         """
         for group in self._plan.groups:
             self._marathon.set_dependencies(group.id, group.after, force=self._force)
@@ -93,7 +95,10 @@ class ReleaseRequests:
                 trashed_data.reserve_volumes(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
-        """Start the deployments of one wave: one for all its apps, and one for each pod. Yield each once it is sent."""
+        """Start the deployments of one wave, and yield each deployment once it is sent.
+
+        All apps of the wave share one deployment, and each pod gets its own.
+        """
         if apps := [change for change in changes if not specs.is_pod(change.after)]:
             self.sent.append((self._send_apps(apps), apps))
             yield self.sent[-1]
@@ -106,11 +111,11 @@ class ReleaseRequests:
                 yield self.sent[-1]
 
     def roll_back(self) -> None:
-        """Send the requests that undo the release, and record them in `results` and `undoing`.
+        """Send the requests that undo the release, and record them in `results` and `undo_deployments`.
 
-        It skips what is already undone, so it can be called again after a failure.
+        Whatever is already undone is skipped, so this method can be called again after a failure.
         """
-        # Cancel the deployments, the latest first. Where that is impossible, undo their changes one by one.
+        # Cancel the deployments, the latest first. If a deployment cannot be cancelled, undo its changes one by one.
         for deployment, changes in reversed(self.sent):
             is_partly_undone = any(change.id in self.results for change in changes)
             if is_partly_undone or not self._try_to_cancel(deployment, changes):
@@ -118,14 +123,14 @@ class ReleaseRequests:
                     if change.id not in self.results:
                         self.results[change.id] = self._undo_change(change, deployment)
 
-        # Clean up what `prepare` has created, if no deployment was sent for it.
+        # Clean up the apps and pods that `prepare` has created, but whose real deployment was never sent.
         for change in self._plan.released:
             if change.id not in self._prepared or change.id in self.results:
                 continue
             if change.id in self._with_data:
                 self.results[change.id] = RollbackResult.SUSPENDED
             else:
-                # It never had an instance or a volume, so nothing is lost.
+                # The app never had an instance or a volume, so nothing is lost.
                 with suppress(NotFound):
                     self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
                 self.results[change.id] = RollbackResult.DESTROYED
@@ -161,7 +166,8 @@ class ReleaseRequests:
         Returns False if the deployment has already finished, or if cancelling it would give up persistent volumes.
         """
         results = {change.id: _choose_rollback_result(change) for change in changes}
-        # Cancelling destroys what the deployment itself has created, and takes away volumes that it has added.
+        # Cancelling destroys the apps that the deployment itself has created, and removes the volumes that it has
+        # added.
         created_with_volumes = (
             id for id in results if results[id] is RollbackResult.SUSPENDED and id not in self._prepared
         )
@@ -176,9 +182,9 @@ class ReleaseRequests:
         return True
 
     def _undo_change(self, change: SpecChange, deployment: Deployment) -> RollbackResult:
-        """Undo the change to one app or pod with a request of its own, and return the result.
+        """Undo the change to one app or pod with a separate request, and return the result.
 
-        If someone else has changed or destroyed the app or pod since `deployment`, it is left alone, and the result is
+        If someone else has changed or destroyed the app or pod since `deployment`, nothing is sent, and the result is
         SUPERSEDED.
         """
         result = _choose_rollback_result(change)
@@ -191,7 +197,8 @@ class ReleaseRequests:
         # If the release has added or enlarged volumes, keep them as they are now.
         earlier = add_kept_volumes(self._marathon, earlier, present)
 
-        # Do not overwrite a later change. That change may be our own, from an earlier attempt at this rollback.
+        # Do not overwrite a change that was made after our deployment. Such a change is either someone else's, or an
+        # earlier attempt at this same rollback.
         has_other_version = present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, whole=True):
             is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
@@ -218,19 +225,20 @@ def is_uncertain(error: MesosctlError) -> bool:
 
 
 def _is_rolled_back(present: Spec, earlier: Spec) -> bool:
-    """Return whether the present definition equals the earlier one.
+    """Return whether the `present` definition already equals the definition that the rollback would send.
 
-    The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting it.
+    The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting the
+    label.
     """
     present, earlier = specs.without_labels(present, KEPT_VOLUMES), specs.without_labels(earlier, KEPT_VOLUMES)
     return not list_differences(earlier, present, whole=True)
 
 
 def _choose_rollback_result(change: SpecChange) -> RollbackResult:
-    """Return what a rollback should do with an app or pod, so that it never gives up persistent volumes.
+    """Return what a rollback should do with an app or pod, so that no persistent volume is ever deleted.
 
-    A new one is SUSPENDED if it has volumes, and otherwise DESTROYED. An existing one is KEPT as it is if the release
-    gave it its first volumes. Otherwise its previous definition is RESTORED.
+    A new app is SUSPENDED if it has volumes, and otherwise DESTROYED. An existing app is KEPT as it is if the release
+    gave it its first volumes. Otherwise its previous definition is RESTORED. The same holds for pods.
     """
     has_volumes = specs.has_volumes(change.after)
     if change.kind is ChangeKind.CREATE:

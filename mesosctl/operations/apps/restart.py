@@ -1,7 +1,7 @@
 """Implements `mesosctl app restart`, which replaces the instances of an app or pod without changing its definition.
 
-The new instances get the current values of the app's secrets. If they do not work, the restart is rolled back, and so
-is a changed secret that may be the cause (see `secret_undo.py`).
+The new instances get the current values of the app's secrets. If the new instances do not work, the restart is rolled
+back. A changed secret may be the cause, so such a secret gets its previous value back (see `secret_undo.py`).
 """
 
 from __future__ import annotations
@@ -40,20 +40,23 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class RestartPlan(AppsPlan):
-    """The plan of a restart, with what is needed to judge it and to roll it back."""
+    """The plan of a restart, with the details that are needed to detect a failure and to roll back."""
 
     secret_undo: SecretUndo = SecretUndo()
     """The secrets that have changed since the running instances started."""
     known_unserved: tuple[str, ...] = ()
-    """A tuple with the app's id, if one of its URLs was not served even before the restart, and otherwise empty.
+    """A tuple with the app's id if one of its URLs was not served even before the restart, and otherwise empty.
 
-    An unserved URL then does not count as a failure of the restart.
+    For such an app, an unserved URL does not count as a failure of the restart.
     """
 
 
 @dataclass(frozen=True, kw_only=True)
 class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
-    """The operation that restarts the app or pod `name`, waits for it, and rolls back a failure if `rolls_back`."""
+    """The operation that restarts the app or pod `name`, and waits until the new instances work.
+
+    A failed restart is rolled back if `rolls_back` is true.
+    """
 
     name: str
     options: WaitOptions
@@ -61,7 +64,9 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> RestartPlan:
-        """Find the app or pod and its changed secrets, and ask Marathon whether it would accept the restart."""
+        """Find the app or pod and its changed secrets, and add the result of Marathon's dry run (the "verdict") to the
+        plan.
+        """
         marathon, target = connection.marathon, find(connection, self.name)
         plan = RestartPlan(
             changes=(SpecChange(id=target.id, kind=ChangeKind.RESTART, before=target.spec),),
@@ -80,6 +85,7 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise."""
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
+        # Note which ports are open now, because they must be open after the restart too.
         tracker.ports.record_open_ports([change.id])
         deployment = specs.restart(connection.marathon, change.before, force=self.force)
         has_instances = specs.instances_of(change.before) > 0
@@ -100,9 +106,9 @@ def _roll_back_restart(
 ) -> MesosctlError:
     """Undo a failed restart as far as possible, and return the error with which the command should exit.
 
-    Changed secrets get their previous values only if a new instance has run. Otherwise no program has seen the new
-    values, so they cannot be the cause. The deployment is then cancelled, or the app is restarted again. The error
-    reports both `cause` and the result of the rollback.
+    First, changed secrets get their previous values back, but only if a new instance has run. If no new instance has
+    run, no program has seen the new values, so they cannot be the cause. Next, the deployment is cancelled, or the app
+    is restarted again. The returned error reports both `cause` and the result of the rollback.
     """
     (change,), connection = plan.changes, tracker.connection
     secrets: tuple[SecretRollback, ...] = ()
@@ -115,8 +121,8 @@ def _roll_back_restart(
         rollback = retry_while_unavailable(lambda: _cancel_or_restart(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if rollback else {}, secrets=secrets))
         if rollback:
-            # If secrets have changed, the instances must also keep running for a while. That shows that the crashes
-            # have stopped.
+            # If secrets were involved, the instances must also keep running for `steady` seconds, which shows that the
+            # crashes have stopped. The judgement ends the wait early if the rollback fails too.
             goal = WaitGoal(steady=tracker.options.stable if secrets else 0.0)
             judgement = tracker.make_lenient_judgement({change.id: change.before})
             tracker.watch([change.id], [rollback], f"roll back {change.id}", goal, judgement=judgement)
@@ -141,7 +147,8 @@ def _has_new_instance_run(app: AppState | None) -> bool:
     """
     if app is None or app.diagnosis is None:
         return False
-    # The cause "launch" means that the task failed before its program started.
+    # `failing.current` is true if the new configuration crashes, and not only an old one. The cause "launch" means that
+    # the task failed before its program started.
     failing = app.diagnosis.failing
     has_crashed = bool(failing and failing.current) and app.diagnosis.cause != "launch"
     return has_crashed or app.diagnosis.instances.running > 0
@@ -152,8 +159,8 @@ def _cancel_or_restart(
 ) -> Deployment | None:
     """Cancel the restart's deployment, which keeps the previous instances that still run.
 
-    If the deployment has already finished, restart the app again, but only if a secret has been rolled back. Returns
-    the deployment that undoes the restart, or None if there is nothing to do.
+    If the deployment has already finished, it cannot be cancelled. In that case restart the app again, but only if a
+    secret has been rolled back. Returns the deployment that undoes the restart, or None if there is nothing to do.
     """
     with suppress(NotFound):
         return marathon.cancel(restart.id)

@@ -18,16 +18,16 @@ from mesosctl.support.text import MAX_LISTED_NAMES, plural
 from mesosctl.transport import TransportError
 
 APPS_SECONDS = 600
-"""How long the apps may take to run again. It is generous because their images may have to be pulled."""
+"""How long the apps may take to run again. The limit is generous because their images may have to be pulled."""
 DECLINED_SECONDS = 60
 """How long to keep waiting without progress when Marathon declines every offer for the missing tasks.
 
-It is not zero, because more agents may still be registering.
+Giving up at once would be too early, because more agents may still be registering.
 """
 SETTLED_SECONDS = 5
-"""How long the number of running tasks must stay the same.
+"""How long the number of running tasks must stay the same before it is believed.
 
-A Marathon that has just started has not yet asked the master whether its tasks really run.
+A Marathon that has just started reports the tasks from the backup as running, until it has asked the master about them.
 """
 
 
@@ -40,12 +40,13 @@ def await_tasks(
     *,
     drained: Mapping[str, Sequence[str]] | None = None,
 ) -> None:
-    """Poll Marathon until each app has its expected number of running tasks, and report the progress through `tell`.
+    """Poll Marathon until each app has its expected number of running tasks. `tell` is called with progress messages.
 
-    `expected` has that number by app id. `drained` lists, by app id, the host of each instance whose agent is drained.
-    If such an instance cannot be placed elsewhere, it is reported but not waited for.
+    `expected` has the number of tasks by app id. `drained` concerns the instances whose agents are drained, and lists
+    their hosts by app id. If such an instance cannot be placed on another agent, it is reported but not waited for.
 
-    Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if no offer suits them.
+    Raises MesosctlError if tasks are still missing after `APPS_SECONDS`, or sooner if Marathon keeps declining all
+    offers.
     """
     drained = drained or {}
     total = sum(expected.values())
@@ -58,7 +59,8 @@ def await_tasks(
             apps = fetch_app_states(marathon, expected)
             running_now = sum(min(expected[id], _count_running_tasks(app)) for id, app in apps.items())
 
-            # Do not wait for missing tasks that were on a drained agent and fit on no other.
+            # A missing task is "stranded" if it was on a drained agent and fits on no other agent. Do not wait for such
+            # tasks.
             excused: dict[str, int] = {}
             incomplete_apps = []
             for id, app in apps.items():
@@ -103,8 +105,8 @@ def _is_declined(app: AppState) -> bool:
 def _has_no_place(app: AppState) -> bool:
     """Return whether no agent can run the app's missing tasks.
 
-    Either Marathon declines the offers, or it gets none at all, as happens when all agents are drained. An app that is
-    only backing off after failures (`delay`) does not count.
+    Either Marathon declines the offers, or it gets no offers at all, as happens when all agents are drained. The result
+    is false for an app that is only backing off after failures (`delay`).
     """
     return _is_declined(app) or bool(app.waiting and not app.waiting.offers and not app.waiting.delay)
 

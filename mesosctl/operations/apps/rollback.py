@@ -36,7 +36,7 @@ class AppRollbackPlan(AppsPlan):
 
     version: str
     cancels: str | None = None
-    """The id of a deployment in progress, if cancelling it achieves this rollback.
+    """The id of a deployment in progress, if cancelling that deployment achieves this rollback.
 
     Cancelling is better than a new deployment, because it keeps the old instances that still run.
     """
@@ -53,10 +53,12 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes of the probable mistakes that the user has accepted with `--accept`."""
+    """The codes given to `--accept`. Each code overrides a likely mistake in a definition, which would stop the
+    command.
+    """
 
     def plan(self, connection: ClusterConnection) -> AppRollbackPlan:
-        """Choose the version, decide how to return to it, and ask Marathon whether it would accept that.
+        """Choose the version, decide how to return to it, and add the result of Marathon's dry run (the "verdict").
 
         Persistent volumes that have been added or enlarged since that version are kept, with a warning.
         """
@@ -70,8 +72,8 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
 
-        # A running deployment of only this app is replaced even without --force, because that deployment is what the
-        # rollback undoes.
+        # If a deployment of only this app is in progress, it is replaced even without --force, because that deployment
+        # is what the user wants to undo.
         running = deployments.list_in_progress(connection.marathon, [change.id])
         own_deployment = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
         deployment_to_cancel = None
@@ -90,8 +92,8 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         )
 
         request = make_change([change.after], force=plan.force)
-        # The earlier version does not know a volume that was added later, and Marathon would report that as a mistake.
-        # It is not the user's mistake, so accept it.
+        # The earlier version was written before the kept volumes existed, so the dry run may report the mistake
+        # UNKNOWN_VOLUME. The user is not at fault, so accept that mistake automatically.
         accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept_volume_warnings else self.accepted
         return add_verdict(plan, connection, request, command="app rollback", accepted=accepted)
 
@@ -117,10 +119,13 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
 
 
 def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, change: SpecChange, version: str) -> bool:
-    """Return whether cancelling the running deployment `own` would lead exactly to `version`.
+    """Return whether cancelling the running `deployment` would lead exactly to `version`.
 
-    That requires that the deployment produced the latest version, that `version` is the one before it, that the
-    deployment created nothing, and that the number of instances stays the same.
+    All of these must hold:
+
+    - The deployment produced the latest version, and `version` is the version just before the latest.
+    - The deployment created no app or pod.
+    - Both versions have the same number of instances.
     """
     keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)
     latest_two_versions = history.names[:2]
@@ -142,11 +147,11 @@ class CancelPlan(AppsPlan):
     """The plan to cancel a deployment."""
 
     id: str
-    """The id that the user gave: that of an app, a pod or a deployment."""
+    """The id that the user gave, which identifies an app, a pod or a deployment."""
     deployment: str | None = None
     """The id of the deployment, or None if the app or pod is not being deployed."""
     keeps: bool = False
-    """Whether the deployment is only stopped, and not undone."""
+    """Whether the deployment's changes are kept (`--keep`), so that the deployment is only stopped and not undone."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -154,7 +159,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
     """The operation that stops a deployment in progress and, unless `keeps` is set, undoes its changes."""
 
     name: str
-    """The id of a deployment, or of an app or a pod in it."""
+    """The id of a deployment, or of an app or a pod that is being deployed."""
     keeps: bool = False
     """Whether to leave the definitions and instances as they are now, instead of undoing the deployment."""
     options: WaitOptions
@@ -167,6 +172,8 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         deployment = deployments.find_by_name(connection.marathon, self.name)
         if not deployment:
             return CancelPlan(pending=False, id=find(connection, self.name).id)
+        # Undoing a deployment destroys the apps that it created. Refuse to do so if that would delete persistent
+        # volumes.
         if not self.keeps:
             deployments.refuse_release_of_volumes(connection.marathon, deployment)
 

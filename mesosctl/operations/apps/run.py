@@ -1,7 +1,8 @@
 """Implements `mesosctl app run`, which creates apps, pods and groups, and refuses to change existing ones.
 
-Running the same definition again is harmless: what already exists and matches is only waited for. The planning and the
-deployment are shared with `app apply` (`release_plan.py` and `release.py`).
+Running the same definition again is harmless: if an app already exists and matches the definition, the command only
+waits until the app is ready. `app apply` uses the same code for planning (`release_plan.py`) and for deploying
+(`release.py`).
 """
 
 from __future__ import annotations
@@ -24,13 +25,13 @@ from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, comp
 from mesosctl.operations.apps.tracking import WaitOptions
 
 _ARGUMENT_BY_SOURCE = {"standard input": "-", "the command line": "KEY=VALUE"}
-"""For definitions that did not come from a file, the argument to show in a suggested command."""
+"""The argument to show in a suggested command, for each source of definitions that is not a file."""
 
 
 def read_definitions_to_run(
     files: Sequence[str], *, id: str | None, instances: int | None, cmd: str | None, image: str | None, port: int | None
 ) -> list[Definition]:
-    """Return the definitions for `app run`: those in `files`, or one that is built from `--cmd` and `--image`.
+    """Return the definitions for `app run`, which are either read from `files` or built from `--cmd` and `--image`.
 
     `--id`, `--instances` and `--port` are applied to the result. Raises UsageError if the options do not fit together.
     """
@@ -58,20 +59,28 @@ def read_definitions_to_run(
 
 @dataclass(frozen=True, kw_only=True)
 class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
-    """The operation that creates whatever is missing of `definitions`. A failed deployment is not rolled back."""
+    """The operation that creates the apps, pods and groups in `definitions` that do not exist yet.
+
+    A failed deployment is not rolled back.
+    """
 
     definitions: Sequence[Definition]
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes of the probable mistakes that the user has accepted with `--accept`."""
+    """The codes given to `--accept`.
+
+    The command normally stops at a likely mistake in a definition, such as a misspelt field. Accepting the mistake's
+    code lets the command go on.
+    """
     container_port: int | None = None
     """The value of `--port`. The command fails if the app does not listen on this port."""
 
     def plan(self, connection: ClusterConnection) -> ReleasePlan:
-        """Compare the definitions with what Marathon has, and plan to create what is missing.
+        """Compare the definitions with what Marathon has stored, and plan to create what is missing.
 
-        If something already exists with a different definition, the plan's `refusal` has the error that forbids it.
+        If an app, pod or group already exists with a different definition, the plan's `refusal` is set. The command
+        then stops with that error.
         """
         # `tree.specs` has the user's apps and pods by id, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
@@ -83,27 +92,29 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         refusals = (_make_refusal(connection, tree, changes, definition) for definition in self.definitions)
         plan = ReleasePlan(
             changes=tuple(changes.values()),
-            # Only new groups are sent. They are the ones without a `before`.
+            # Only new groups are sent. A group is new if its `before` is None.
             groups=tuple(group for group in tree.find_group_changes() if group.before is None),
             refusal=next(filter(None, refusals), None),
         )
 
+        # Have Marathon validate the new definitions in a dry run. The result is stored in `plan.verdict`.
         created = plan.select_changes(ChangeKind.CREATE)
         plan = complete_plan(
             plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
         )
 
-        # Marathon's dry run covered only the new definitions. For those that already match, add the warnings about
-        # fields that Marathon ignores.
+        # The dry run did not cover the definitions that already exist and match. Check those locally, and add a warning
+        # for each field that Marathon ignores.
         matching = [change.after for change in plan.select_changes(ChangeKind.NONE)]
         return replace(plan, verdict=add_lost_field_warnings(matching, plan.verdict))
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
-        """Deploy the new apps and pods, and then also wait for those that already existed."""
+        """Deploy the new apps and pods, and then also wait for the apps and pods that already existed."""
         title = f"run {', '.join(definition.id for definition in self.definitions)}"
         release = AppsRelease(
             plan, connection, emit, self.options, title=title, force=self.force, rolls_back=False, creates_only=True
         )
+        # Make the deployment fail unless the app listens on the port given with `--port`.
         if self.container_port:
             release.tracker.ports.demand(self.definitions[0].id, self.container_port)
 
@@ -114,7 +125,9 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
 
 
 def _compare_with_existing(present: Definition, member: Definition) -> SpecChange:
-    """Return how the definition `member` differs from the existing app or pod. Fields that it omits are ignored."""
+    """Return how the `desired` definition differs from the existing app or pod. Fields that `desired` omits are
+    ignored.
+    """
     change = compare_specs(present.body, member.body, whole=False)
     return replace(change, asks_for_none=specs.stated_instances(member.body) == 0)
 
@@ -122,7 +135,7 @@ def _compare_with_existing(present: Definition, member: Definition) -> SpecChang
 def _make_refusal(
     connection: ClusterConnection, tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition
 ) -> RefusedError | None:
-    """Return the error for a definition that conflicts with what already exists, or None if it does not."""
+    """Return the error for a definition that conflicts with what already exists, or None if there is no conflict."""
     lines = list(_describe_conflicts(tree, changes, definition))
     if not lines:
         return None
@@ -134,8 +147,9 @@ def _make_refusal(
 
 def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], definition: Definition) -> Iterator[str]:
     """Yield a line for each difference between a definition and the apps, pods or groups that already exist."""
-    # An app that is missing from an existing group is a conflict, except in the root group, which always exists. A
-    # missing pod is never a conflict: pods are created one by one, so an interrupted run may have left some out.
+    # If the definition is an existing group, each of its apps must exist too. The root group is exempt, because it
+    # always exists. A missing pod is never a conflict: pods are created one by one, so an interrupted command may have
+    # left some pods out.
     must_be_complete = definition.id != "/" and definition.id in tree.present
     groups = {group.id: group for group in tree.find_group_changes()}
 
@@ -152,7 +166,8 @@ def _describe_conflicts(tree: DesiredTree, changes: dict[str, SpecChange], defin
         else:
             prefix = f"{member.id} " if definition.is_group else ""
             for difference in list_differences(member.body, changes[member.id].before):
-                # The second argument is the stored value, with which a hidden secret is compared to mark it as changed.
+                # `mask_secrets` hides secret values. It marks a hidden value as "(changed)" if the value differs from
+                # the second argument, which is the stored value in both calls.
                 masked_now = mask_secrets(difference.now, difference.now)
                 masked_desired = mask_secrets(difference.wanted, difference.now)
                 now, desired = format_old_and_new(masked_now, masked_desired)
