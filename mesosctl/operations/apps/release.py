@@ -96,7 +96,9 @@ class AppsRelease:
 
         On failure, raise a MesosctlError whose message lists what has been rolled back.
         """
+        # Note which ports of the updated apps are open now, because they must be open after the release too.
         self.tracker.ports.record_open_ports([change.id for change in self._plan.select_changes(ChangeKind.UPDATE)])
+
         try:
             with self._roll_back_on_refusal():
                 self._requests.prepare()
@@ -117,29 +119,31 @@ class AppsRelease:
         reports announce, such as "ready".
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
-        judgement = self.tracker.make_lenient_judgement(unchanged)
-        # The goal is only used to find the apps whose URLs are not served yet.
-        goal = WaitGoal(unserved=judgement.list_blocking_urls)
         always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
 
-        awaited: dict[str, Spec] = {}
+        # An app does not work yet if one of its URLs is not served. The judgement, which is the tracker's detector of
+        # failures, knows which URLs count. The `WaitGoal` adds the URLs that the load balancer has yet to pick up.
+        judgement = self.tracker.make_lenient_judgement(unchanged)
+        goal = WaitGoal(unserved=judgement.list_blocking_urls)
+
+        awaited_apps: dict[str, Spec] = {}
         for id, app in waiting.fetch_app_states(self._connection.marathon, unchanged).items():
             if id in always_reported or _is_unsettled(app) or goal.list_awaited_urls(app):
-                awaited[id] = unchanged[id]
-        if not awaited:
+                awaited_apps[id] = unchanged[id]
+        if not awaited_apps:
             return
 
         try:
             # The apps only have to stay ready for one polling interval.
             self.tracker.await_working_release(
-                awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.POLL_SECONDS
+                awaited_apps, [], f"wait for {', '.join(awaited_apps)}", steady=waiting.POLL_SECONDS
             )
         except DeploymentError as error:
-            id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited))
+            id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited_apps))
             history = self._connection.format_command(f"history {id}")
             fix = f"this run did not change it, so nothing was rolled back; see: {history}"
             raise MesosctlError(error.what, fix=fix) from None
-        self.tracker.report(list(awaited), reached)
+        self.tracker.report(list(awaited_apps), reached)
 
     @contextmanager
     def _roll_back_on_refusal(self) -> Iterator[None]:
@@ -193,15 +197,16 @@ class AppsRelease:
         """Roll the release back, and return the error that ends the command."""
         requests = self._requests
         # This rollback does not restore changed secrets. List them, to tell the user that they keep their new values.
-        secrets = self._plan.secret_undo.report_as_kept()
+        kept_secrets = self._plan.secret_undo.report_as_kept()
         try:
+            # This fills `requests.results` with what the rollback does to each app, by id.
             retry_while_unavailable(requests.roll_back)
-            self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
+            self._emit(RollbackBegan(results=dict(requests.results), secrets=kept_secrets))
             reports = self._await_rollback() if self._options.wait else ()
             kept_volumes = retry_while_unavailable(self._describe_kept_volumes)
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
-            return make_failed_rollback_error(self._connection, cause, error, [secret.text for secret in secrets])
+            return make_failed_rollback_error(self._connection, cause, error, [secret.text for secret in kept_secrets])
 
         skipped_results = {RollbackResult.KEPT, RollbackResult.SUPERSEDED}
         is_complete = skipped_results.isdisjoint(requests.results.values())
@@ -212,7 +217,7 @@ class AppsRelease:
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
         lines = [f"{id} {self._describe_result(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
-        return make_rolled_back_error(cause, [*(secret.text for secret in secrets), *lines, *kept_volumes])
+        return make_rolled_back_error(cause, [*(secret.text for secret in kept_secrets), *lines, *kept_volumes])
 
     def _describe_kept_volumes(self) -> list[str]:
         """Return a line for each volume that a restored app has kept from the failed release."""
@@ -231,9 +236,12 @@ class AppsRelease:
         """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the apps that
         remain.
         """
-        results, rollback_deployments = self._requests.results, self._requests.undoing
+        rollback_results, rollback_deployments = self._requests.results, self._requests.undoing
         reports: tuple[AppReport, ...] = ()
-        if remaining := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
+        if remaining := [
+            id for id in rollback_results if rollback_results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)
+        ]:
+            # The judgement ends the wait early if the old definitions fail too. It does not require open ports.
             judgement = self.tracker.make_lenient_judgement(
                 {change.id: change.before for change in self._plan.released}
             )
@@ -242,7 +250,7 @@ class AppsRelease:
             )
             reports = self.tracker.make_rollback_reports()
 
-        if destroyed := [id for id in results if results[id] is RollbackResult.DESTROYED]:
+        if destroyed := [id for id in rollback_results if rollback_results[id] is RollbackResult.DESTROYED]:
             self.tracker.watch(destroyed, rollback_deployments, "", WaitGoal(gone=True))
         return reports
 
@@ -252,7 +260,9 @@ class AppsRelease:
         return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._suggest_next_steps()}")
 
     def _advise_after_interrupt(self) -> None:
-        if self._requests.results:
+        """Tell the user after Ctrl-C whether a deployment or a rollback continues in Marathon."""
+        is_rolling_back = bool(self._requests.results)
+        if is_rolling_back:
             text = f"The rollback continues in Marathon; see: {self._connection.format_command('list')}"
         elif self._requests.sent:
             deployments = ", ".join(deployment.id for deployment, _ in self._requests.sent)
@@ -263,9 +273,10 @@ class AppsRelease:
 
     def _suggest_next_steps(self) -> str:
         """Return advice on how to follow or undo a release that this command leaves in place."""
-        snapshot = self.tracker.last
-        may_be_deploying = snapshot.steps or not snapshot.apps
-        if may_be_deploying:
+        last_poll = self.tracker.last
+        has_unfinished_deployment = last_poll.steps > 0
+        has_seen_no_app = not last_poll.apps
+        if has_unfinished_deployment or has_seen_no_app:
             undo_commands = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
         else:
             undo_commands = [f"rollback {change.id}" for change in self._plan.select_changes(ChangeKind.UPDATE)]

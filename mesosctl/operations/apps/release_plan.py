@@ -229,7 +229,7 @@ def _warn_of_old_secrets(connection: ClusterConnection, old_secrets: Mapping[str
 
 
 def _split_into_waves(
-    changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]
+    changes: Sequence[SpecChange], group_dependencies: Mapping[str, Sequence[str]]
 ) -> tuple[tuple[SpecChange, ...], ...]:
     """Split changes into waves that are sent one after another, so that dependencies come first.
 
@@ -240,7 +240,7 @@ def _split_into_waves(
     # Each edge is (id, the id that it depends on, whether either of the two is a pod).
     edges: list[tuple[str, str, bool]] = []
     for change in changes:
-        for target in _list_dependencies(change, groups):
+        for target in _list_dependencies(change, group_dependencies):
             for needed in changes:
                 if needed.id == target or is_below(needed.id, target):
                     has_pod = specs.is_pod(change.after) or specs.is_pod(needed.after)
@@ -258,10 +258,10 @@ def _split_into_waves(
     return tuple(tuple(change for change in changes if wave_by_id[change.id] == number) for number in numbers)
 
 
-def _list_dependencies(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:
+def _list_dependencies(change: SpecChange, group_dependencies: Mapping[str, Sequence[str]]) -> list[str]:
     """Return the ids that an app or a pod depends on, directly or through the groups above it."""
     own = [make_absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
-    return own + [target for id, targets in groups.items() if is_below(change.id, id) for target in targets]
+    return own + [target for id, targets in group_dependencies.items() if is_below(change.id, id) for target in targets]
 
 
 def _index_by_id(members: Sequence[Definition]) -> dict[str, Definition]:

@@ -193,21 +193,23 @@ class ReleaseRequests:
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
 
-        earlier = specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
+        rollback_definition = (
+            specs.definition_of(change.before) if change.before else specs.suspend_for_rollback(change.after)
+        )
         # If the release has added or enlarged volumes, keep them as they are now.
-        earlier = add_kept_volumes(self._marathon, earlier, present)
+        rollback_definition = add_kept_volumes(self._marathon, rollback_definition, present)
 
         # Do not overwrite a change that was made after our deployment. Such a change is either someone else's, or an
         # earlier attempt at this same rollback.
         has_other_version = present.get("version") != deployment.version
         if has_other_version and list_differences(change.after, present, whole=True):
-            is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, earlier)
+            is_already_undone = result is not RollbackResult.DESTROYED and _is_rolled_back(present, rollback_definition)
             return result if is_already_undone else RollbackResult.SUPERSEDED
 
         if result is RollbackResult.DESTROYED:
             self.undoing.append(specs.destroy(self._marathon, present, force=True))
         elif result is not RollbackResult.KEPT:
-            self.undoing.append(specs.update(self._marathon, present, earlier, force=True, whole=True))
+            self.undoing.append(specs.update(self._marathon, present, rollback_definition, force=True, whole=True))
         return result
 
 
@@ -224,14 +226,17 @@ def is_uncertain(error: MesosctlError) -> bool:
     return isinstance(error, TransportError | Unavailable)
 
 
-def _is_rolled_back(present: Spec, earlier: Spec) -> bool:
+def _is_rolled_back(present: Spec, rollback_definition: Spec) -> bool:
     """Return whether the `present` definition already equals the definition that the rollback would send.
 
     The label that lists kept volumes is ignored, because older versions of Marathon keep volumes without setting the
     label.
     """
-    present, earlier = specs.without_labels(present, KEPT_VOLUMES), specs.without_labels(earlier, KEPT_VOLUMES)
-    return not list_differences(earlier, present, whole=True)
+    present, rollback_definition = (
+        specs.without_labels(present, KEPT_VOLUMES),
+        specs.without_labels(rollback_definition, KEPT_VOLUMES),
+    )
+    return not list_differences(rollback_definition, present, whole=True)
 
 
 def _choose_rollback_result(change: SpecChange) -> RollbackResult:

@@ -61,14 +61,14 @@ def await_tasks(
 
             # A missing task is "stranded" if it was on a drained agent and fits on no other agent. Do not wait for such
             # tasks.
-            excused: dict[str, int] = {}
+            stranded_counts: dict[str, int] = {}
             incomplete_apps = []
             for id, app in apps.items():
                 missing = expected[id] - _count_running_tasks(app)
                 if missing <= 0:
                     continue
                 if missing <= len(drained.get(id, ())) and _has_no_place(app):
-                    excused[id] = missing
+                    stranded_counts[id] = missing
                 else:
                     incomplete_apps.append(app)
 
@@ -76,9 +76,9 @@ def await_tasks(
                 running, changed_at = running_now, clock()
                 tell(f"{running} of {plural(total, 'task')} running" if total else "no tasks to wait for")
 
-            is_complete = running + sum(excused.values()) == total
+            is_complete = running + sum(stranded_counts.values()) == total
             if is_complete and clock() - changed_at >= SETTLED_SECONDS:
-                for id in excused:
+                for id in stranded_counts:
                     for host in sorted(set(drained[id])):
                         tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return

@@ -118,7 +118,9 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         return tracker.outcome
 
 
-def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, change: SpecChange, version: str) -> bool:
+def _is_undone_by_cancelling(
+    deployment: DeploymentAnswer, history: VersionHistory, change: SpecChange, version: str
+) -> bool:
     """Return whether cancelling the running `deployment` would lead exactly to `version`.
 
     All of these must hold:
@@ -129,7 +131,7 @@ def _is_undone_by_cancelling(own: DeploymentAnswer, history: VersionHistory, cha
     """
     keeps_instances = specs.instances_of(history.fetch_definition(version)) == specs.instances_of(change.before)
     latest_two_versions = history.names[:2]
-    return latest_two_versions == [own.version, version] and not own.created and keeps_instances
+    return latest_two_versions == [deployment.version, version] and not deployment.created and keeps_instances
 
 
 def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:

@@ -85,8 +85,8 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         # `tree.specs` has the user's apps and pods by id, and `tree.present` has everything that Marathon has stored.
         tree = DesiredTree(connection.marathon, self.definitions)
         changes = {
-            id: _compare_with_existing(tree.present[id], member) if id in tree.present else plan_creation(member)
-            for id, member in tree.specs.items()
+            id: _compare_with_existing(tree.present[id], desired) if id in tree.present else plan_creation(desired)
+            for id, desired in tree.specs.items()
         }
 
         refusals = (_make_refusal(connection, tree, changes, definition) for definition in self.definitions)
@@ -124,12 +124,12 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         return release.tracker.outcome
 
 
-def _compare_with_existing(present: Definition, member: Definition) -> SpecChange:
+def _compare_with_existing(present: Definition, desired: Definition) -> SpecChange:
     """Return how the `desired` definition differs from the existing app or pod. Fields that `desired` omits are
     ignored.
     """
-    change = compare_specs(present.body, member.body, whole=False)
-    return replace(change, asks_for_none=specs.stated_instances(member.body) == 0)
+    change = compare_specs(present.body, desired.body, whole=False)
+    return replace(change, asks_for_none=specs.stated_instances(desired.body) == 0)
 
 
 def _make_refusal(
