@@ -1,7 +1,7 @@
-"""Creates the TLS contexts for all of mesosctl's client connections, on the control machine and on the hosts.
+"""Creates the TLS contexts for all of mesosctl's client connections, on the operator's machine and on the hosts.
 
-The rules by which `ssl.create_default_context` accepts a CA changed in Python 3.13. This module applies curl's rules on
-every Python version instead. So a CA that works for one connection works for all, and keeps working when a host gets a
+Python 3.13 changed which CAs `ssl.create_default_context` accepts. This module applies curl's rules on every Python
+version instead. So a CA that works for one connection works for all connections, and keeps working when a host gets a
 newer Python.
 """
 
@@ -30,7 +30,7 @@ def create_context(*, ca_file: str | Path = "", ca_folder: str = "", ca_pem: str
 def create_system_context(extra_cas: Sequence[str] = ()) -> ssl.SSLContext:
     """Return a verifying context that trusts the system's CAs, and also the PEM certificates in `extra_cas`.
 
-    On a cluster's hosts, the system's CAs include the one from the inventory's setting `proxy.ca`.
+    On a cluster's hosts, the system's CAs include the CA from the inventory's setting `proxy.ca`.
     """
     context = create_context()
     if extra_cas:
@@ -47,7 +47,7 @@ def create_unverified_context() -> ssl.SSLContext:
 
 
 def set_ca_rules(context: ssl.SSLContext) -> None:
-    """Set the rules by which a context accepts a CA. A server that verifies its clients uses them too."""
+    """Make a context accept the same CAs as curl does. Also call this for a server that verifies its clients."""
     # The strict mode refuses a CA without the key usage extension, which `openssl req -x509` and many proxies omit.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
 

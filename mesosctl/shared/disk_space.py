@@ -1,8 +1,8 @@
-"""Measures how full a file system is, in bytes and in inodes, and rates that as a level of `Pressure`.
+"""Measures how full a file system is, in bytes and in inodes, and rates the result as a level of `Pressure`.
 
-The Mesos agent's garbage collector and the commands `status` and `doctor` all use this, so that they agree. The
-"headroom" is the fraction of a disk that the agent tries to keep free. The "trash" holds the data of destroyed volumes
-for a while, so that it can be recovered.
+The Mesos agent's garbage collector and the commands `status` and `doctor` all use this module, so that they agree. The
+"headroom" is the fraction of a disk that the agent tries to keep free. The "trash" is a folder that keeps the data of
+destroyed volumes for a while, so that the data can be recovered.
 """
 
 from __future__ import annotations
@@ -12,18 +12,19 @@ from enum import IntEnum
 from typing import NamedTuple
 
 DEFAULT_HEADROOM = 0.1
-"""The default of the agent's `gc_disk_headroom`: the fraction of each disk that it tries to keep free."""
+"""The default headroom, for the agent's flag `gc_disk_headroom`."""
 FILLING_MARGIN = 0.1
 """A disk counts as FILLING once its free fraction is below the headroom plus this margin."""
 YOUNG_TRASH_SECONDS = 86400.0
-"""Until it is this old, an entry in the trash is deleted only if the disk is FULL, and not if it is merely SHORT."""
+"""An entry in the trash that is younger than this is deleted only if the disk is FULL, and not if it is SHORT."""
 COPY_PREFIX = "mesosctl-copy-"
 """The name prefix of a folder in DISK/volumes that holds the copy of a volume during a backup or an export."""
 
 TOO_FULL_FOR_TRASH = "may be deleted at once: the disk is too full to keep a trash"
-"""What a command prints before it destroys a volume on a full disk, instead of promising that the trash keeps it.
+"""The warning that a command prints before it destroys a volume on a full disk.
 
-The agent first deletes things that are cheaper to lose than the trash, but that may not free enough space.
+The volume's data may not be recoverable from the trash in that case. The agent first deletes less valuable files, but
+if that does not free enough space, it empties the trash too.
 """
 
 
@@ -47,7 +48,7 @@ class Amount(NamedTuple):
 
 
 class DiskSpace(NamedTuple):
-    """A file system's free and total space, as df(1) gives them. Blocks reserved for root count in neither."""
+    """A file system's free and total space, as df(1) reports them. Neither includes the blocks reserved for root."""
 
     free_bytes: int
     total_bytes: int
@@ -82,7 +83,7 @@ class DiskSpace(NamedTuple):
 
     @property
     def is_full(self) -> bool:
-        """Whether only about the last percent of the bytes or of the inodes is free."""
+        """Whether less than about one percent of the bytes or of the inodes is free."""
         lacks_bytes = self.free_bytes < self._minimum_free_bytes
         lacks_inodes = self.free_inodes < _clamp_one_percent(self.total_inodes, least=256, most=5000)
         return lacks_bytes or lacks_inodes
@@ -92,7 +93,7 @@ class DiskSpace(NamedTuple):
         return _clamp_one_percent(self.total_bytes, least=16 * 2**20, most=2**30)
 
     def pressure(self, headroom: float) -> Pressure:
-        """Return the level of pressure on the disk. With a headroom of 0, there is none until the disk is full."""
+        """Return the level of pressure on the disk. With a headroom of 0, the level is either NONE or FULL."""
         if self.is_full:
             return Pressure.FULL
         if self.free_part < headroom:

@@ -1,8 +1,8 @@
 """The types for the limits that the Mesos master and Marathon put on their clients' input.
 
-An example is the number of instances of an app. Each limit has a default, and a name by which an operator can change it
-in the server's flag `--limits`. Marathon's limits are declared in `marathon_model/field_table.py`, and the master's in
-`master_limits.py`.
+For example, Marathon limits the number of instances of an app. Each limit has a default and a name. An operator changes
+a limit by its name, as in `--limits instances=20000`. Marathon's limits are declared in
+`marathon_model/field_table.py`, and the master's limits in `master_limits.py`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class InputLimit:
     subject: str
     """A description of what the limit applies to, for the manual."""
     is_fixed: bool = False
-    """Whether the limit cannot be changed, because a larger value could not work, as with the length of a file name."""
+    """Whether operators cannot change the limit. For example, a longer file name would not work on Linux."""
 
 
 class ServerLimits(msgspec.Struct, frozen=True):
@@ -51,7 +51,10 @@ class ServerLimits(msgspec.Struct, frozen=True):
         return limit.default
 
     def describe_excess(self, limit: InputLimit, amount: int) -> str:
-        """Return the error message for an amount that exceeds a limit. It is worded to follow the name of a field."""
+        """Return the error message for an amount that exceeds a limit.
+
+        The message begins with a verb ("has 600 entries; …"), because the caller puts the field's name before it.
+        """
         verb = "is" if limit.unit is LimitUnit.SECONDS else "has"
         remedy = "which is fixed" if limit.is_fixed else "which an operator can raise with --limits"
         return f"{verb} {amount} {limit.unit}; the limit '{limit.name}' is {self.get_value(limit)}, {remedy}"

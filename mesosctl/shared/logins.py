@@ -39,11 +39,14 @@ class LoginEntry(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown
     hashes: tuple[str, ...] = ()
     """The hashes of the account's valid passwords.
 
-    There are several during a password change, and none if the password is in the server's `--credentials` file.
+    There are several hashes during a password change. There are no hashes if the password is in the server's
+    `--credentials` file.
     """
 
     def covers(self, path: str) -> bool:
-        """Check whether the absolute id of an app, a pod or a group is one of `groups` or below one."""
+        """Return whether the absolute id of an app, a pod or a group equals a group in `groups`, or is inside such a
+        group.
+        """
         return any(f"{path}/".startswith(group.rstrip("/") + "/") for group in self.groups)
 
 
@@ -60,7 +63,7 @@ def format_logins(logins: Iterable[LoginEntry]) -> str:
 def parse_logins(text: str | bytes) -> dict[str, LoginEntry]:
     """Parse and validate the content of the logins file, and return the accounts by name.
 
-    Raise ValueError if it is invalid. The message never contains a hash.
+    Raise ValueError if the content is invalid. The error's message never contains a hash.
     """
     try:
         entries = msgspec.json.decode(text, type=_LoginsDocument).logins
@@ -82,10 +85,11 @@ def parse_logins(text: str | bytes) -> dict[str, LoginEntry]:
 
 
 def hash_password(password: str, salt: bytes, *, generated: bool = False) -> str:
-    """Return the hash of a password, which is always the same for the same salt.
+    """Return the hash of a password. The same password and salt always give the same hash.
 
-    A `generated` password has at least 128 random bits, so it cannot be guessed however fast its hash is. It gets a
-    single round, which matters because a newly elected master verifies the passwords of all agents at once.
+    Pass `generated` for a random password with at least 128 bits. Such a password cannot be guessed even if its hash is
+    fast to compute, so it is hashed with a single round. The speed matters, because a newly elected master verifies the
+    passwords of all agents at once.
     """
     rounds = 1 if generated else ROUNDS
     return f"pbkdf2-sha256${rounds}${salt.hex()}${_compute_digest(password, salt, rounds)}"

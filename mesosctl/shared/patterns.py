@@ -1,11 +1,13 @@
 """Compiles and matches regular expressions that users supply, within a bounded time.
 
-The master, Marathon and the toolkit use this for placement constraints such as LIKE, where a slow expression must not
-block a server. The syntax is that of Python's `re`, but the library `regex` does the matching, because it accepts a
-timeout.
+The Mesos master, Marathon and the mesosctl command use this module for placement constraints such as LIKE. A slow
+expression must not block a server. The syntax is the same as in Python's `re`, but the library `regex` does the
+matching, because `regex` accepts a timeout.
 
-The timeout does not cover compiling, during which `regex` expands every counted repetition: `(a{1000}){1000}` takes a
-second and 260 MB. So the expanded size of an expression is computed first, and one that is too large is refused.
+The timeout does not cover compiling. While compiling, `regex` expands every counted repetition, so `(a{1000}){1000}`
+takes a second and 260 MB. This module therefore first computes the expanded size of an expression, and refuses the
+expression if it is too large. The size is computed with the parser of `re` alone, because `re.compile` takes seconds
+for some character sets.
 """
 
 from __future__ import annotations
@@ -25,11 +27,14 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 BUDGET_SECONDS = 0.005
-"""The CPU time that one match may take. An ordinary one takes microseconds."""
+"""The CPU time that one match may take. An ordinary match takes microseconds."""
 MAX_ADDED_PARTS = 2000
-"""How many parts (see `PatternSize`) an expression may have beyond its length, once its repetitions are expanded."""
+"""How much an expression may grow when its repetitions are expanded.
+
+The limit for `PatternSize.parts` is the expression's length in characters plus this number.
+"""
 _COSTLY_SECONDS = 0.0001
-"""A match that takes longer than this has its outcome cached."""
+"""The outcome of a match is cached if the match takes longer than this."""
 _MAX_CACHED_OUTCOMES = 2**17
 _READ_DIFFERENTLY = re.compile(
     r"""
@@ -41,7 +46,11 @@ _READ_DIFFERENTLY = re.compile(
     """,
     re.VERBOSE,
 )
-"""Matches text that is literal for `re` but syntax for `regex`. The group `kept` skips over existing escapes."""
+"""Matches text that is literal for `re`, but has a special meaning for `regex`.
+
+The group `kept` matches existing escapes, so that they are left unchanged. The comments in the pattern say how `regex`
+would understand each of the other alternatives.
+"""
 
 
 class PatternError(ValueError):
@@ -54,7 +63,7 @@ class MatchOutcome(Enum):
     UNDECIDED = auto()
     """The match ran out of time, or the expression is unusable.
 
-    This satisfies neither a LIKE nor an UNLIKE constraint.
+    This outcome satisfies neither a LIKE nor an UNLIKE constraint.
     """
 
 
@@ -74,7 +83,7 @@ _slow_outcomes: dict[tuple[str, str], MatchOutcome] = {}
 def match_whole(pattern: str, text: str) -> MatchOutcome:
     """Return whether the expression matches the whole text, or UNDECIDED if that cannot be found out.
 
-    The outcome of a slow match is cached, so that its time is spent only once. A timeout is logged.
+    The outcome of a slow match is cached, so that the slow match runs only once. A timeout is logged.
     """
     if cached := _slow_outcomes.get((pattern, text)):
         return cached
@@ -116,8 +125,8 @@ def measure_pattern(pattern: str) -> PatternSize:
 def _match_within_budget(compiled: regex.Pattern[str], text: str) -> MatchOutcome:
     """Match the whole text, and return UNDECIDED if that takes more than `BUDGET_SECONDS`."""
     began = time.thread_time()
-    # The library's timeout counts the CPU time of all threads, so another thread may have used it up. Therefore try
-    # again, as long as this thread has used less than half of the budget.
+    # The timeout of `regex` counts the CPU time of all threads, so a match can time out because another thread was
+    # busy. Therefore try again, as long as this thread has used less than half of the budget.
     while time.thread_time() - began < BUDGET_SECONDS / 2:
         try:
             match = compiled.fullmatch(text, timeout=BUDGET_SECONDS, concurrent=False)
@@ -181,7 +190,8 @@ def _find_subpatterns(argument: object) -> Iterator[Any]:
 def _count_copies(operator: object, argument: Any) -> int:
     """Return how many copies of a node's content `regex` makes when it compiles the node.
 
-    A repetition is expanded to its minimum count, plus one copy for the optional rest. Other nodes have one copy.
+    A repetition is expanded to its minimum count. If more repeats are allowed, there is one more copy: `a{3}` makes 3
+    copies, and `a{3,9}` makes 4. Any other node makes one copy.
     """
     if operator not in (_parser.MAX_REPEAT, _parser.MIN_REPEAT, _parser.POSSESSIVE_REPEAT):
         return 1

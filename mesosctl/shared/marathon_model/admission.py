@@ -1,15 +1,21 @@
 """Decides whether Marathon accepts the definition of an app or a pod.
 
-Start with `admit`. A definition must be valid, and must not ask for anything that would not be done. So it must have no
-unsupported field, and no value that could not work in this cluster. The module also finds unknown fields, so that
-clients can be warned of them.
+Start with `admit`. A definition must be valid, and must not ask for anything that Marathon would silently fail to do.
+So it must have no unsupported field, and no value that could not work in this cluster. The module also finds unknown
+fields, so that clients can be warned about them.
 
-The "field table" (`field_table.py`) gives each known field a `Treatment`: it is `Implemented`, read-only, `Ignored`
-without harm, unsupported (`RefusedField`), or may name only Marathon's own Mesos role (`OwnRole`). There is a table for
-each `Kind` of definition: "app", "pod" or "group". A `RunSpec` is an app or a pod.
+An unsupported field or an unworkable value is tolerated if the app or pod is stored with it already. So an app that an
+earlier release of mesosctl accepted can still be scaled, restarted and rolled back.
 
-An unsupported field or an unworkable value is tolerated in a change if the stored definition already has it. So an app
-that an earlier release accepted can still be scaled, restarted and rolled back.
+Each `Kind` of definition ("app", "pod" or "group") has a "field table" in `field_table.py`. The table lists every known
+field with its `Treatment`. These treatments matter here:
+
+- `Implemented`: the field works.
+- `Ignored`: the field has no effect, but that does no harm.
+- `RefusedField`: the field is not supported.
+- `OwnRole`: the field names a Mesos role, and may only name Marathon's own role.
+
+A `RunSpec` is an app or a pod. A `Violation` is the path of a field together with a message.
 """
 
 from __future__ import annotations
@@ -47,10 +53,10 @@ from mesosctl.shared.marathon_model.validation_pod import validate_pod
 Spec = TypeVar("Spec", App, Pod)
 
 COMMENT_PREFIXES = ("_", "#", "/", "$")
-"""A field whose name begins with one of these counts as a comment, since JSON has no syntax for comments."""
+"""A field whose name begins with one of these prefixes counts as a comment, since JSON has no syntax for comments."""
 _KIND_OF_GROUP_MEMBERS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 _ROUTES = ("restart", "tasks", "versions")
-"""The API's paths below an app. An app's id must not end with one of them."""
+"""The API's paths below an app, as in `/v2/apps/ID/tasks`. An id with such a last part would be ambiguous."""
 _MAX_ARGUMENT_BYTES = 2**17 - 1
 """The most bytes that Linux passes to a program in one argument, or in one `NAME=value`."""
 _TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
@@ -59,7 +65,7 @@ _SYSTEM_FIELDS = (
     *_COMMAND_FIELDS,
     *("user", "executor", "image", "parameters", "containerPath", "hostPath", "mountPath", "host", "uri", "destPath"),
 )
-"""The fields of apps and pods, at any depth, whose strings the agent passes to the operating system."""
+"""The names of the fields, at any depth of an app or a pod, whose strings the agent passes to Linux."""
 _OUTPUT_FILES = ("stdout", "stderr")
 
 
@@ -73,29 +79,29 @@ class Setup(msgspec.Struct, frozen=True):
     role: str = "*"
     """The Mesos role in which Marathon runs its tasks."""
     apache_mesos: bool = False
-    """Whether the agents are those of Apache Mesos, whose own containerizer supports images and networks."""
+    """Whether the agents run Apache Mesos, which supports images and container networks even without Docker."""
     reserves: bool = True
     """Whether Marathon has the role and the principal that it needs to reserve persistent volumes."""
     secrets: bool = False
     """Whether Marathon can store secrets, which requires `--secret_keys`."""
     limits: ServerLimits = ServerLimits()
     restores_apps: bool = False
-    """Whether Marathon has what restoring apps from a backup needs. Releases before 0.6 do not.
+    """Whether Marathon supports restoring apps from a backup. mesosctl's Marathon does so since release 0.6.
 
-    It must read the label `MESOSCTL_NEVER_ROOT`, and be able to rename instances.
+    A restore needs a Marathon that reads the label `MESOSCTL_NEVER_ROOT` and can rename instances.
     """
 
 
 class StrayField(NamedTuple):
-    """A field in a definition that Marathon does not know, with what is needed to suggest a correction."""
+    """A field in a definition that Marathon does not know, with the details that help to suggest a correction."""
 
     path: str
-    """Its place, such as `container.docker.portMappings[0].hostport`."""
+    """The field's place, such as `container.docker.portMappings[0].hostport`."""
     name: str
     siblings: tuple[str, ...]
     """The names of the fields that are known in the same object."""
     pointer: str
-    """Its place in the notation of Marathon's errors, such as `/container/docker/portMappings(0)/hostport`."""
+    """The same place in the notation of Marathon's errors, such as `/container/docker/portMappings(0)/hostport`."""
     within: str
     """The path of the enclosing object in the field table, such as `container.docker.portMappings`."""
     value: object
@@ -104,8 +110,9 @@ class StrayField(NamedTuple):
 def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old: RunSpec | None = None) -> Spec:
     """Parse and check a definition, and return the app or pod if Marathon accepts it.
 
-    `raw` is the JSON, and `parse` turns it into an app or a pod. `old` is the stored definition that it would replace,
-    if any. Raise InvalidJson if the JSON cannot be read, or ValidationError with everything that is wrong.
+    `raw` is the JSON, and `parse` turns the JSON into an app or a pod. If the definition replaces a stored definition,
+    `old` is the stored one. Raise InvalidJson if the JSON cannot be read, or a ValidationError that lists everything
+    that is wrong.
     """
     refused = find_refused_fields(kind, raw, setup)
     try:
@@ -119,7 +126,8 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
         raise ValidationError(*refused, *other_violations) from None
 
     if too_large := find_excess(spec, setup.limits, old):
-        raise ValidationError(*too_large)  # Stop here, because the other checks take more than linear time.
+        # Stop here, because the other checks take more than linear time, and would be slow on a huge definition.
+        raise ValidationError(*too_large)
 
     refused += _find_unworkable_values(spec, setup)
     if refused and old is not None:
@@ -129,12 +137,13 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate_app(spec, features=features)
     if invalid or refused:
         raise ValidationError(*invalid, *refused)
-    # Record whether the JSON explicitly asks for the default upgrade strategy, which the parsed fields do not show.
+    # After parsing, an omitted upgrade strategy looks the same as an explicit strategy with the default values.
+    # Deployments treat the two differently, so record which of them the JSON has.
     return with_strategy_noted(spec, raw, old)
 
 
 def _drop_tolerated(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
-    """Return the violations without those that the stored definition `old` already has."""
+    """Return only the new violations: drop every violation that the stored definition `old` has too."""
     stored = (
         find_refused_fields("pod", pod_json(old), setup)
         if isinstance(old, Pod)
@@ -147,7 +156,8 @@ def _drop_tolerated(violations: list[Violation], old: RunSpec, setup: Setup) -> 
 def find_refused_fields(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
     """Return a violation for each field in the JSON that is set although Marathon does not support it.
 
-    For a group, only its own fields are checked, and not those of the apps, pods and groups in it.
+    This includes a role that is not Marathon's own. For a group, only the group's own fields are checked. The apps,
+    pods and subgroups in the group are not checked.
     """
     refused = []
     for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
@@ -172,7 +182,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
     for steps, value, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         name = str(steps[-1].key)
         if node is None and not name.startswith(COMMENT_PREFIXES):
-            # The first step is always a field's name, so this begins with a dot, which is dropped below.
+            # The first step is always a field's name, so `path` begins with a dot. The dot is dropped below.
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
             yield StrayField(
                 path=prefix + path[1:],
@@ -193,7 +203,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
 
 
 def find_ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
-    """Yield the known fields in the JSON that have no effect, each with the reason why that does no harm."""
+    """Yield the known fields in the JSON that have no effect. Each message says why ignoring the field is harmless."""
     for steps, _, node in _find_unimplemented_fields(raw, _build_field_tree(kind), ()):
         if node and isinstance(node.treatment, Ignored):
             yield Violation(_format_pointer(steps), node.treatment.reason)
@@ -202,8 +212,8 @@ def find_ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
 def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
     """Return a copy of the JSON without the fields that Marathon accepts but does not store.
 
-    That makes it comparable with a stored definition. The fields are unknown ones, the role, and unsupported ones that
-    are empty.
+    The copy can be compared with a stored definition. Three sorts of fields are removed: unknown fields, the field for
+    the Mesos role, and unsupported fields that are empty.
     """
     body = copy.deepcopy(raw)
     for steps, value, node in list(_find_unimplemented_fields(body, _build_field_tree(kind), ())):
@@ -218,7 +228,7 @@ def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
 
 
 def make_reservation_violation(spec: RunSpec) -> Violation:
-    """Return the violation for an app or a pod with persistent volumes on a Marathon that cannot reserve them."""
+    """Return the violation for an app or a pod whose persistent volumes this Marathon is not set up to reserve."""
     needs = "--mesos_role (other than *) and --mesos_authentication_principal"
     path = "/volumes" if isinstance(spec, Pod) else "/container/volumes"
     return Violation(path, f"{spec.id} has persistent volumes: that needs a Marathon with {needs}")
@@ -236,9 +246,10 @@ class _FieldNode:
 
 
 class _Step(NamedTuple):
-    """One step of the path to a value in the JSON: a field's name, or an index in a list.
+    """One step of the path to a value in the JSON.
 
-    `owner` is the JSON object or list that the step is taken in, and `parent` is its node in the field table.
+    `key` is a field's name or an index in a list. `owner` is the JSON object or list that has this key. `parent` is the
+    node in the field table that describes `owner`.
     """
 
     key: str | int
@@ -263,10 +274,13 @@ def _find_unimplemented_fields(
 ) -> Iterator[tuple[tuple[_Step, ...], object, _FieldNode | None]]:
     """Yield each field in the JSON that is unknown, or that the field table does not mark as implemented.
 
-    Each result has the path to the field, its value, and its node in the table, which is None for an unknown field.
-    `node` and `steps` are the node of `value` and the path to it.
+    Each result has the path to the field, the field's value, and the field's node in the table. That node is None for
+    an unknown field.
+
+    The search starts at the JSON `value`. `node` describes `value` in the table, and `steps` is the path to `value`.
     """
-    # A list adds no level to the table, so its items have the list's node. A list directly in a list is not searched.
+    # The table has no level for list items, so the items are searched with the list's own node. A list that is directly
+    # inside another list is not searched.
     if isinstance(value, list) and steps and isinstance(steps[-1].key, str):
         for index, item in enumerate(value):
             yield from _find_unimplemented_fields(item, node, (*steps, _Step(index, value, node)))
@@ -286,7 +300,11 @@ def _format_pointer(steps: tuple[_Step, ...]) -> str:
 
 
 def _is_empty(value: object, depth: int = 0) -> bool:
-    """Whether a value asks for nothing: it is false, empty, or an object of such values, at most three levels deep."""
+    """Whether a value asks for nothing.
+
+    That is true of null, false, 0, and an empty string or list. It is also true of an object that contains only such
+    values, nested at most three levels deep.
+    """
     if isinstance(value, dict) and depth < 3:
         return all(_is_empty(item, depth + 1) for item in value.values())
     return not value
@@ -300,8 +318,9 @@ def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
 
-    # When a cluster is moved to Apache Mesos, apps whose secrets cannot work there arrive with 0 instances. Only
-    # scaling such an app up is refused, so that a failed deployment can still return to the suspended version.
+    # Some ways of using a secret do not work with Apache Mesos. When a cluster is moved to Apache Mesos, the affected
+    # apps are kept, but with 0 instances. Such a definition must stay acceptable, so that a failed deployment can roll
+    # back to it. So the secrets are refused only if the app has instances.
     if setup.secrets and setup.apache_mesos and spec.instances:
         yield from find_refused_secrets(spec)
 
@@ -320,7 +339,7 @@ def _find_unworkable_values(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
 def _check_accepted_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     """Yield a violation if `acceptedResourceRoles` rules out all the resources that Marathon is offered."""
     roles = spec.acceptedResourceRoles
-    # Marathon is offered unreserved resources, and those that are reserved for its role or an ancestor of that role.
+    # Marathon is offered unreserved resources, and resources that are reserved for its role or for a parent role.
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
         path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
         offered = " or ".join(dict.fromkeys(("*", setup.role)))
@@ -353,9 +372,10 @@ def _check_app_values(spec: App, setup: Setup) -> Iterator[Violation]:
 
 
 def _check_mesos_container(app: App) -> Iterator[Violation]:
-    """Yield what mesosctl's own agent cannot do for an app whose container is missing or of the type MESOS.
+    """Yield the violations of an app whose container is missing or has the type MESOS, on mesosctl's own agent.
 
-    That agent runs any image in the Docker engine, and everything else as a process on the host.
+    That agent has no containers of its own. It runs any image in the Docker engine, and an app without an image as a
+    process on the host.
     """
     docker = app.container.docker if app.container else None
     if docker is None:
@@ -376,6 +396,7 @@ def _check_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Ite
     for name, value in variables.items():
         if "=" in name or "\0" in name:
             yield Violation(f"{path}({name})", "the name of a variable must not contain = or NUL")
+        # `EnvSecret("")` is the value `{"secret": ""}`, which names no secret.
         elif value == EnvSecret(""):
             yield Violation(f"{path}({name})", "must be text")
         elif isinstance(value, str) and "\0" in value:
@@ -385,7 +406,7 @@ def _check_variables(variables: Mapping[str, str | EnvSecret], path: str) -> Ite
 
 
 def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
-    """Yield a violation for each command, name or path that Linux would refuse at every launch."""
+    """Yield a violation for each command, name or path that Linux would refuse, so that every launch would fail."""
     encoded = msgspec.json.encode(spec)
     if len(encoded) <= _MAX_ARGUMENT_BYTES and b"\\u0000" not in encoded:
         return  # No string can be too long or contain NUL. This saves the walk for nearly every definition.
@@ -398,9 +419,10 @@ def _check_system_strings(spec: RunSpec) -> Iterator[Violation]:
 
 
 def _find_system_strings(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
-    """Yield the path, the field's name and the text of each string in or below one of `_SYSTEM_FIELDS`.
+    """Yield each string in `value` that the agent passes to Linux, with its path and its field's name.
 
-    `field` is the nearest such field that encloses `value`, or None.
+    These are the strings anywhere inside the fields in `_SYSTEM_FIELDS`. `field` is the innermost of those fields that
+    encloses `value`, or None if no such field encloses it.
     """
     if isinstance(value, str) and field:
         yield path, field, value

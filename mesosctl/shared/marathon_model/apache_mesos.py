@@ -1,11 +1,13 @@
 """Lists how an app, a pod or a job behaves differently on Apache Mesos or Clusterd than on mesosctl's own Mesos.
 
-Clusterd is a fork of Apache Mesos. Each entry of the table `DIFFERENCES` has a function that finds the affected fields
-of a definition, and a text that says what happens. Marathon's refusals, the warnings of `app apply`, the plan for
-moving a cluster to Apache Mesos, and docs/reference/apache-differences.md are all made from this table.
+Clusterd is a fork of Apache Mesos. The table `DIFFERENCES` is at the end of the module. Each entry has a function that
+finds the affected fields of a definition, and a text that says what happens.
 
-A "command app" is an app that does not have a container of the type DOCKER. The texts for users call it just "a
-command". A `RunSpec` is the definition of an app or a pod.
+The table has four uses. Marathon refuses some definitions because of it, and `app apply` prints warnings from it. It
+also supplies the plan for moving a cluster to Apache Mesos, and docs/reference/apache-differences.md.
+
+A "command app" is an app that does not have a container of the type DOCKER. The texts for users call such an app just
+"a command". A `RunSpec` is the definition of an app or a pod.
 """
 
 from __future__ import annotations
@@ -28,26 +30,29 @@ class Effect(Enum):
     """What a difference means for the app or pod that it applies to."""
 
     REFUSED = auto()
-    """Marathon starts no instance, because it would run without its secret, or would reveal it."""
+    """Marathon starts no instance, because a secret would be missing or would be revealed."""
     FAILS = auto()
-    """Its instances cannot be launched."""
+    """The instances cannot be launched."""
     LOSS = auto()
-    """It runs, but loses something that it used with mesosctl's own Mesos."""
+    """The app runs, but loses a feature that it used with mesosctl's own Mesos."""
     MORE_RIGHTS = auto()
-    """It runs, but with more rights or less isolation."""
+    """The app runs, but with more rights or less isolation."""
     RISK = auto()
-    """Whether it is harmed depends on the program or the image, which a definition does not show."""
+    """The app may be harmed. That depends on its program or its image, so the definition does not tell."""
 
 
 class Site(NamedTuple):
-    """The facts from a cluster's inventory on which some differences depend.
+    """The settings of a cluster that decide whether some of the differences apply.
 
-    Marathon does not know the inventory, and uses the defaults, which assume the best case.
+    The command that moves a cluster to Apache Mesos fills these in from the inventory. Marathon does not know the
+    inventory, so it uses the defaults, which assume the best case.
     """
 
     runs_docker: bool = True
     provisions_images: bool = True
+    """Whether the agents can run images without the Docker engine (their flag `image_providers`)."""
     limits_memory: bool = True
+    """Whether the agents enforce a task's `mem`."""
     has_ingress: bool = True
     has_proxy: bool = False
 
@@ -64,10 +69,10 @@ class Difference(NamedTuple):
     """What happens, in the words of the message to the user."""
     fix: str = ""
     code: Code | None = None
-    """The code of the warning that `mesosctl app apply` prints for this difference.
+    """The code of the warning that `mesosctl app apply` prints for this difference, or None if it prints no warning.
 
-    It is None if there is no warning: because nearly every app is affected, or because the difference depends on the
-    `Site`, which Marathon does not know.
+    There is no warning if nearly every app is affected. There is also no warning if the difference depends on the
+    `ClusterFeatures`, because Marathon does not know them.
     """
 
     def __str__(self) -> str:
@@ -94,7 +99,8 @@ def find_refused_secrets(spec: RunSpec) -> Iterator[Violation]:
             yield Violation(field, f"with Apache Mesos or Clusterd, {difference}")
 
 
-# The functions below return the paths of affected fields, for `Difference.fields`. First, those about secrets.
+# The functions below are used as `Difference.fields`. Each returns the paths of the affected fields. The first
+# functions are about secrets.
 
 
 def _find_secret_files(spec: RunSpec, site: Site) -> Iterable[str]:
@@ -116,8 +122,9 @@ def _find_secrets_of_own_executor(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_secrets_of_command_app(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find the secrets of a command app. The agent passes them to the executor as an argument that anybody can see.
+    """Find the secret variables of a command app.
 
+    Apache's agent passes these secrets to the executor on its command line, where every user of the host can see them.
     Pods are not affected, because they have a different executor.
     """
     is_command = isinstance(spec, App) and not _is_in_docker(spec)
@@ -135,9 +142,11 @@ def _find_numeric_users(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_user_ignored_by_docker(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find a Docker app that is meant not to run as root, but does not set Docker's parameter `user`.
+    """Find a Docker app that should not run as root, but does not set Docker's parameter `user`.
 
-    Apache's Docker containerizer makes the app's `user` the owner of the sandbox, but does not pass it to Docker.
+    The app's own field `user` is not enough. Apache's Docker containerizer makes that user the owner of the sandbox,
+    but does not pass the user to Docker. `is_never_root` means that the app was deployed by an account that may not run
+    tasks as root.
     """
     if not isinstance(spec, App) or not _is_in_docker(spec) or _has_docker_user(spec):
         return ()
@@ -146,6 +155,7 @@ def _find_user_ignored_by_docker(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_volume_owned_by_root(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find a Docker app that has persistent volumes (it is `resident`), but no `user`."""
     return ("/container/volumes",) if _is_in_docker(spec) and spec.resident and not spec.user else ()
 
 
@@ -157,9 +167,9 @@ def _has_docker_user(app: App) -> bool:
 # Stopping.
 
 _PASSES_SIGNALS = re.compile(r"(?:^|[;&|(){\n]|\b(?:then|else|do)\s)\s*(?:trap\s|exec\s+(?![0-9]*[<>]))")
-"""Matches a shell command in which SIGTERM is handled: one with `trap`, or with `exec` and a program.
+"""Matches a shell command that does not lose SIGTERM, because it has a `trap` or starts its program with `exec`.
 
-An `exec` with only a redirection does not count, because it does not replace the shell.
+An `exec` with only a redirection does not count, because that does not replace the shell.
 """
 
 
@@ -209,6 +219,7 @@ def _find_docker_app_without_docker(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
+    """Find an app that has an image in a container of the type MESOS, although the agents cannot run such images."""
     has_image = isinstance(spec, App) and spec.container is not None and spec.container.docker is not None
     return ("/container/type",) if has_image and not _is_in_docker(spec) and not site.provisions_images else ()
 
@@ -216,7 +227,8 @@ def _find_unprovisioned_image(spec: RunSpec, site: Site) -> Iterable[str]:
 def _find_uses_of_dns_names(spec: RunSpec, site: Site) -> Iterable[str]:
     """Find the labels that define virtual IPs (VIPs).
 
-    Without any, report the whole definition if it mentions one of the cluster's DNS names.
+    If the definition has no such labels but mentions one of the cluster's DNS names, return the whole definition's
+    path.
     """
     vips, _ = vip_labels(spec)
     if vips:
@@ -225,7 +237,10 @@ def _find_uses_of_dns_names(spec: RunSpec, site: Site) -> Iterable[str]:
 
 
 def _find_urls_without_ingress(spec: RunSpec, site: Site) -> Iterable[str]:
-    """Find an app whose `HAPROXY_` labels ask for routes, valid or not, in a cluster without the ingress proxy."""
+    """Find an app whose `HAPROXY_` labels ask for routes, in a cluster that has no ingress proxy to serve them.
+
+    Invalid routes (`exposed.refused`) count too.
+    """
     if site.has_ingress or not isinstance(spec, App) or not has_labels(spec):
         return ()
     exposed = compute_exposure(spec)
@@ -319,7 +334,7 @@ DIFFERENCES = (
         "Docker's parameter `user`",
         code=Code.VOLUME_OWNER,
     ),
-    # The second case is an app that was deployed by an account which may not run tasks as root.
+    # "Of a login that may not use root" means that the app was deployed by an account that may not run tasks as root.
     Difference(
         concerns="a Docker app with `user`, or of a login that may not use root",
         fields=_find_user_ignored_by_docker,
@@ -334,7 +349,7 @@ DIFFERENCES = (
         effect=Effect.MORE_RIGHTS,
         what="the task may use any image that an agent has pulled, and start any number of processes",
     ),
-    # The remedy is to run the app as a pod, whose secrets do not appear in the process list.
+    # `fix` means: run the app as a pod, because the secrets of a pod do not appear in the process list.
     Difference(
         concerns="a secret of a command",
         fields=_find_secrets_of_command_app,

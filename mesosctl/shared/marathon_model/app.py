@@ -1,9 +1,9 @@
 """The definition of a Marathon app, as it is stored: in one canonical form, with all defaults filled in.
 
-`App` is the top-level struct, and the others are its parts. Fields have their JSON names from Marathon 1.5. Ids are
-absolute (`/group/app`), times are text (`2026-01-31T12:00:00.000Z`), and memory and disk are in megabytes. None means
-that a field was not given and has no default. `app_parser.py` reads what clients send, including older forms, and
-`output.py` writes the JSON that they get back.
+`App` is the top-level struct, and the other structs are its parts. Fields have their JSON names from Marathon 1.5. Ids
+are absolute (`/group/app`), times are text (`2026-01-31T12:00:00.000Z`), and memory and disk are in megabytes. None
+means that a field was not given and has no default. `app_parser.py` reads what clients send, including older forms.
+`output.py` writes the JSON that clients get back.
 
 Source: Marathon's RAML, docs/rest-api/public/api/v2/types/{app,appContainer,network,healthCheck,volumes}.raml.
 """
@@ -61,7 +61,10 @@ class PortDefinition(msgspec.Struct, frozen=True):
     """A port on the host, for apps with host networking."""
 
     port: int = 0
-    """The service port, which with `requirePorts` is also the host port. It is 0 until one is assigned."""
+    """The service port, under which load balancers offer the service. It is 0 until Marathon assigns a port.
+
+    If the app sets `requirePorts`, the same number is also the port on the host.
+    """
     labels: dict[str, str] = {}
     name: str | None = None
     protocol: PortProtocol = "tcp"
@@ -78,7 +81,7 @@ class PortMapping(msgspec.Struct, frozen=True):
     name: str | None = None
     protocol: PortProtocol = "tcp"
     servicePort: int = 0
-    """The port under which load balancers offer this service. It is 0 until one is assigned."""
+    """The port under which load balancers offer this service. It is 0 until Marathon assigns a port."""
     networkNames: tuple[str, ...] = ()
 
 
@@ -149,7 +152,7 @@ class ExternalVolume(msgspec.Struct, frozen=True):
 
 
 class AppVolume(msgspec.Struct, frozen=True):
-    """A directory in the container: from the host, persistent, or external. Or a file with a secret."""
+    """A volume in the container: a directory of the host, a persistent or external volume, or a file with a secret."""
 
     containerPath: str
     mode: Literal["RO", "RW"]
@@ -203,7 +206,7 @@ class ShellCommand(msgspec.Struct, frozen=True):
 
 
 class HttpCheck(msgspec.Struct, frozen=True):
-    """An HTTP request to `port`, or else to the port with this index."""
+    """An HTTP request to `port`. If `port` is None, `portIndex` selects one of the app's ports instead."""
 
     portIndex: int = 0
     path: str | None = None
@@ -212,7 +215,7 @@ class HttpCheck(msgspec.Struct, frozen=True):
 
 
 class TcpCheck(msgspec.Struct, frozen=True):
-    """A TCP connection to `port`, or else to the port with this index."""
+    """A TCP connection to `port`. If `port` is None, `portIndex` selects one of the app's ports instead."""
 
     portIndex: int = 0
     port: int | None = None
@@ -225,7 +228,7 @@ class ExecCheck(msgspec.Struct, frozen=True):
 
 
 class AppCheck(msgspec.Struct, frozen=True):
-    """A check whose result the agent adds to status updates, without any other effect. Times are in seconds."""
+    """A check whose result the agent reports in status updates. A failure has no other effect. Times are in seconds."""
 
     http: HttpCheck | None = None
     tcp: TcpCheck | None = None
@@ -258,9 +261,9 @@ class UpgradeStrategy(msgspec.Struct, frozen=True):
 
 
 class UnreachableStrategy(msgspec.Struct, frozen=True):
-    """When an unreachable instance is replaced, and when it is removed. Times are in seconds.
+    """After how many seconds an unreachable instance is replaced ("inactive"), and is removed ("expunged").
 
-    With the default, 0 and 0, it is replaced at once, but removed only when its replacement is ready.
+    If both values are 0, the instance is replaced at once, but is removed only when its replacement is ready.
     """
 
     inactiveAfterSeconds: int = 0
@@ -275,7 +278,7 @@ class Residency(msgspec.Struct, frozen=True):
 
 
 class ResourceLimits(msgspec.Struct, frozen=True):
-    """The most that a task may use, beyond what it has requested, if its agent has resources to spare."""
+    """The most CPU and memory that a task may use if its agent has resources to spare. This may exceed its request."""
 
     cpus: float | Literal["unlimited"] | None = None
     mem: float | Literal["unlimited"] | None = None
@@ -285,25 +288,25 @@ class ResourceLimits(msgspec.Struct, frozen=True):
 
 
 class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
-    """When the app was last scaled and last changed otherwise, and flags that mesosctl's Marathon keeps about the
-    app.
-    """
+    """The times of the app's last scaling and of its last other change, plus three internal flags."""
 
     lastScalingAt: str
     lastConfigChangeAt: str
     hashedName: bool = False
-    """Whether the app has only the hashed form of its DNS name. It is stored, but not shown to clients.
+    """Whether a long app id is shortened only with a hash in DNS names. The flag is not shown to clients.
 
-    An id that is too long for a DNS label is shortened with a hash. Releases before 0.4 truncated it instead, and an
-    app from that time, for which this is false, keeps the truncated name as well.
+    An id can be too long for a DNS label. mesosctl before 0.4 truncated such an id, and later releases shorten it with
+    a hash. The flag is false for an app that was created before 0.4, and that app keeps its truncated name in addition
+    to the hashed name.
     """
     neverRoot: bool = False
     """Whether agents must keep the tasks from running as root.
 
-    It is set when an account with only the right to deploy has given this Docker app a volume or a `user`.
+    The flag is set on a Docker app when a restricted account, which may only deploy, gives the app a volume or a
+    `user`.
     """
     statesStrategy: bool = False
-    """Whether the definition explicitly asks for the default upgrade strategy. It is stored, but not shown."""
+    """Whether the definition explicitly asks for the default upgrade strategy. The flag is not shown to clients."""
 
 
 class App(msgspec.Struct, frozen=True):
@@ -350,19 +353,19 @@ class App(msgspec.Struct, frozen=True):
 
     @property
     def network(self) -> NetworkMode:
-        """The mode of its networks, which all of them share."""
+        """The mode of the app's networks. All networks of an app have the same mode."""
         return self.networks[0].mode if self.networks else "host"
 
     @property
     def ports(self) -> tuple[PortDefinition | PortMapping, ...]:
-        """Its port definitions or port mappings, in the order that port indexes and the `PORTn` variables refer to."""
+        """The app's port definitions or port mappings. `portIndex` and the `PORTn` variables refer to this order."""
         if self.network == "host":
             return self.portDefinitions or ()
         return (self.container.portMappings or ()) if self.container else ()
 
     @property
     def host_ports(self) -> tuple[int | None, ...]:
-        """The host port that each of its ports needs: a specific number, 0 for any port, or None for no host port."""
+        """The host port that each of the app's ports needs: a number, 0 for any port, or None for no host port."""
         return tuple(
             (port.port if self.requirePorts else 0) if isinstance(port, PortDefinition) else port.hostPort
             for port in self.ports
@@ -378,12 +381,11 @@ class App(msgspec.Struct, frozen=True):
 
     @property
     def checked(self) -> bool:
-        """Whether its instances have health checks."""
         return bool(self.healthChecks)
 
     @property
     def resident(self) -> bool:
-        """Whether it has persistent volumes or `residency`, so that each instance stays on its agent."""
+        """Whether each instance stays on its agent, because the app has persistent volumes or sets `residency`."""
         return self.residency is not None or any(volume.persistent for volume in self.volumes)
 
     @property

@@ -1,11 +1,11 @@
-"""Parses the JSON of an app, in any form that Marathon 1.5 accepts, into an `App` with all defaults filled in.
+"""Parses the JSON of an app, in any notation that Marathon 1.5 accepts, into an `App` with all defaults filled in.
 
-The JSON is first read into the structs named `…Form`, which describe what clients may send: nearly every field is
-optional, and the notations of earlier Marathon releases are allowed. The form's fields are then translated to the
-current notation and applied to a new or an existing app.
+The JSON is first read into a "form": an `AppForm`, with nested structs that are also named `…Form`. A form describes
+what clients may send. Nearly every field is optional, and the notations of earlier Marathon releases are allowed. The
+form's fields are then translated to the current notation and applied to a new or an existing app.
 
-Sources: docs/networking.md and docs/ports.md of Marathon 1.5 for the meaning of the older notations, and its RAML for
-the defaults.
+Sources: docs/networking.md and docs/ports.md of Marathon 1.5 for the meaning of the older notations, and Marathon's
+RAML for the defaults.
 """
 
 from __future__ import annotations
@@ -54,7 +54,7 @@ from mesosctl.shared.marathon_model.volume_names import volume_name_for, with_vo
 
 OPERATORS: tuple[str, ...] = get_args(Operator)
 _EMPTY_IS_NONE = ("UNIQUE", "CLUSTER", "GROUP_BY")
-"""The operators of constraints for which an empty value is the same as none."""
+"""The constraint operators for which an empty value means the same as no value."""
 _ARCHIVES = (".tgz", ".tar.gz", ".tbz2", ".tar.bz2", ".txz", ".tar.xz", ".zip")
 NO_APPS: Mapping[str, App] = MappingProxyType({})
 _HOST_NETWORKS = (Network(mode="host"),)
@@ -63,7 +63,7 @@ _LEGACY_BRIDGE_NAME = "mesos-bridge"
 
 
 class DockerForm(msgspec.Struct, frozen=True):
-    """A Docker image as clients send it. `network` and `portMappings` belonged here until Marathon 1.4."""
+    """A Docker image as clients send it. `network` and `portMappings` are the notation of Marathon 1.4 and earlier."""
 
     image: str
     credential: FormerCredential | None = None
@@ -112,7 +112,7 @@ class Discovery(msgspec.Struct, frozen=True):
 
 
 class IpAddress(msgspec.Struct, frozen=True):
-    """An IP address for each instance, as it was written until 1.4; now a network of mode container."""
+    """Marathon 1.4's notation for giving each instance an IP address. It becomes a network of the mode `container`."""
 
     networkName: str | None = None
     labels: dict[str, str] = {}
@@ -120,7 +120,7 @@ class IpAddress(msgspec.Struct, frozen=True):
 
 
 class AppForm(msgspec.Struct, frozen=True):
-    """An app, or a change to one, as clients send it. A field that is left out is None."""
+    """An app, or a change to an app, as clients send it. A field that is left out is None."""
 
     id: str | None = None
     acceptedResourceRoles: tuple[str, ...] | None = None
@@ -157,7 +157,7 @@ class AppForm(msgspec.Struct, frozen=True):
     killSelection: KillSelection | None = None
     unreachableStrategy: UnreachableStrategy | Literal["disabled"] | None = None
     version: str | None = None
-    # The forms of earlier releases.
+    # The notations of earlier Marathon releases.
     ipAddress: IpAddress | None = None
     ports: tuple[int, ...] | None = None
     uris: tuple[str, ...] | None = None
@@ -177,8 +177,12 @@ def parse_app(
     """Parse the complete definition of an app.
 
     Relative ids are resolved against the group `base`. `network_name` is the default for container networks without a
-    name. `present` has the existing apps by id; if the new app replaces one of them, it keeps that app's versions and
-    volume names. Raise InvalidJson, or ValidationError if older and newer notations contradict each other.
+    name.
+
+    `present` has the existing apps by id. If the new app replaces an existing app, it inherits `version`, `versionInfo`
+    and the names of the persistent volumes.
+
+    Raise InvalidJson if the JSON cannot be read, or ValidationError if older and newer notations contradict each other.
     """
     form = read(raw, AppForm)
     if form.id is None:
@@ -193,10 +197,11 @@ def parse_app(
 
 
 def update_app(old: App, raw: object, *, partial: bool = True, network_name: str | None = None) -> App:
-    """Return the app `old` with a change applied.
+    """Return the app `old` with the change in the JSON `raw` applied.
 
-    With `partial`, fields that the JSON leaves out keep their values. Otherwise they get their defaults. The id and the
-    versions are kept, and are updated later (see `versions.py`). Raise the same errors as `parse_app`.
+    With `partial`, fields that the JSON leaves out keep their values. Without `partial`, they get their defaults. The
+    id, `version` and `versionInfo` are kept. `versions.py` sets the new version later. Raise the same errors as
+    `parse_app`.
     """
     form = read(raw, AppForm)
     if form.version is not None and any(getattr(form, name) is not None for name in _CHANGEABLE_FIELDS):
@@ -206,18 +211,21 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
 
 
 def _reset_to_defaults(old: App) -> App:
-    """Return an app with the id and the versions of `old`, and defaults otherwise, as the base for replacing it.
+    """Return a blank app to which the replacement for `old` can be applied.
 
-    It also keeps `maxLaunchDelaySeconds`, whose default was 300 in earlier releases. Otherwise the new default would
-    count as a change, and restart the app.
+    The result has the id, `version` and `versionInfo` of `old`, and defaults in the other fields.
+
+    `maxLaunchDelaySeconds` is kept too. Its default was 300 in earlier releases, so an old app may be stored with that
+    value. Resetting the field to today's default would count as a change, and would restart the app.
     """
-    # `statesStrategy` records that the old JSON asked for the default upgrade strategy. The new JSON decides that anew.
+    # `statesStrategy` records that the old JSON explicitly asked for the default upgrade strategy. That says nothing
+    # about the new JSON, so clear the flag.
     info = msgspec.structs.replace(old.versionInfo, statesStrategy=False) if old.versionInfo else None
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
 def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
-    """Return the app `start` with the fields that the form sets, translated to the current notation.
+    """Return `base_app` with the fields that the form sets, translated to the current notation.
 
     Defaults that depend on other fields are then filled in. `old` is the stored app that is being changed, if any.
     """
@@ -243,7 +251,8 @@ def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App
         fields["portDefinitions"] = ports
 
     app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
-    # An app that is labelled as single-instance has another default for `unreachableStrategy`.
+    # If an app has the label for single-instance apps, its `unreachableStrategy` defaults to "disabled", or to the
+    # strategy of the stored app.
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
 
 
@@ -264,7 +273,7 @@ def _read_port_definitions(form: AppForm) -> tuple[PortDefinition, ...] | None:
 def _find_cleared_fields(form: AppForm) -> dict[str, Any]:
     """Return the app's fields that the form resets, with their empty values.
 
-    Setting `cmd` clears `args`, and the other way round. An empty `user` or `resourceLimits` removes the current one.
+    Setting `cmd` clears `args`, and setting `args` clears `cmd`. An empty `user` or `resourceLimits` clears that field.
     """
     fields: dict[str, Any] = {}
     if form.cmd is not None and not form.args:
@@ -299,7 +308,7 @@ def _find_contradictions(form: AppForm) -> Iterator[Violation]:
 
 
 def _find_container_contradictions(container: ContainerForm, form: AppForm) -> Iterator[Violation]:
-    """Yield a violation for each conflict between the ways in which a container's network and ports are given."""
+    """Yield a violation for each conflict between the older and newer notations for a container's network and ports."""
     if docker := container.docker:
         if docker.network and form.networks:
             yield Violation("/", "must not specify both container.docker.network and networks")
@@ -316,9 +325,9 @@ def _find_container_contradictions(container: ContainerForm, form: AppForm) -> I
 
 
 def _parse_constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, ...]:
-    """Parse constraints of the form `[field, operator]` or `[field, operator, value]`, dropping duplicates.
+    """Parse constraints that are written as `[field, operator]` or `[field, operator, value]`, dropping duplicates.
 
-    A null value counts as left out. Raise ValidationError with all constraints that are malformed.
+    A null value counts as left out. Raise a ValidationError that lists all malformed constraints.
     """
     violations, constraints = [], []
     for index, row in enumerate(rows):
@@ -390,11 +399,14 @@ def _build_container(form: ContainerForm, app: AppForm) -> Container:
 
 
 def _expand_volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
-    """Return the container's volumes, with the short form of a persistent volume expanded.
+    """Return the container's volumes, with the short notation for a persistent volume expanded.
 
-    With a Docker image, a persistent volume at an absolute path stands for the two entries that Marathon needs: the
-    volume in the sandbox, and its mount into the container. Only these two are stored. The added mounts come last, so
-    that errors still refer to the indexes that the client sent.
+    Marathon needs two entries to give a Docker container a persistent volume: the volume itself in the sandbox, and a
+    mount of that volume into the container. A client may instead write a single persistent volume at an absolute path.
+    For example, `/var/lib/data` becomes the volume `var-lib-data` and a mount at `/var/lib/data`. The short notation
+    itself is not stored.
+
+    The added mounts come last, so that errors still refer to the indexes that the client sent.
     """
     volumes, mounts = [], []
     for volume_form in form.volumes:
@@ -409,13 +421,16 @@ def _expand_volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
 
 
 def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
-    """Return the app with the defaults that depend on other fields: for ports, health checks and persistent volumes."""
+    """Return the app with the defaults that depend on other fields: for ports, health checks and persistent volumes.
+
+    Duplicates in `acceptedResourceRoles` are dropped too.
+    """
     app = _with_ports(app, form, network_name)
     fields: dict[str, Any] = {}
     if app.healthChecks:
         fields["healthChecks"] = tuple(_with_check_defaults(check, bool(app.ports)) for check in app.healthChecks)
 
-    # A resident app has persistent volumes. Its instances stay on their agents, so it has other default strategies.
+    # A "resident" app has persistent volumes. Its instances stay on their agents, so its default strategies differ.
     if app.resident:
         fields["residency"] = app.residency or Residency()
         if app.unreachableStrategy == UnreachableStrategy() and form.unreachableStrategy is None:
@@ -431,8 +446,8 @@ def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:
 def _with_check_defaults(check: AppHealthCheck, app_has_ports: bool) -> AppHealthCheck:
     """Return a health check with its defaults filled in.
 
-    It uses the app's first port unless it names another, and does not ignore 1xx responses. A command is dropped unless
-    the protocol is COMMAND.
+    By default, a check uses the app's first port, and an HTTP check does not ignore 1xx responses. The field `command`
+    is dropped unless the protocol is COMMAND.
     """
     names_no_port = check.port is None and check.portIndex is None
     if app_has_ports and check.protocol != "COMMAND" and names_no_port:
@@ -447,7 +462,7 @@ def _with_check_defaults(check: AppHealthCheck, app_has_ports: bool) -> AppHealt
 def _with_ports(app: App, form: AppForm, network_name: str | None) -> App:
     """Return the app with its ports in the field that its network mode uses.
 
-    With host networking that is `portDefinitions`, and otherwise the container's `portMappings`. If that field is not
+    Host networking uses `portDefinitions`, and the other modes use the container's `portMappings`. If that field is not
     set, the app gets a single port. A container network without a name gets `network_name`.
     """
     replace = msgspec.structs.replace
