@@ -224,14 +224,14 @@ def _reset_to_defaults(old: App) -> App:
     return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
-def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
+def _apply_form(base_app: App, form: AppForm, network_name: str | None, *, old: App | None) -> App:
     """Return `base_app` with the fields that the form sets, translated to the current notation.
 
     Defaults that depend on other fields are then filled in. `old` is the stored app that is being changed, if any.
     """
     _refuse_contradictions(form)
 
-    group = parent(start.id)
+    group = parent(base_app.id)
     fields: dict[str, Any] = {name: value for name in _COPIED_FIELDS if (value := getattr(form, name)) is not None}
     if form.constraints is not None:
         fields["constraints"] = _parse_constraints(form.constraints)
@@ -250,7 +250,7 @@ def _apply_form(start: App, form: AppForm, network_name: str | None, *, old: App
     if (ports := _read_port_definitions(form)) is not None:
         fields["portDefinitions"] = ports
 
-    app = _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+    app = _with_defaults(msgspec.structs.replace(base_app, **fields), form, network_name)
     # If an app has the label for single-instance apps, its `unreachableStrategy` defaults to "disabled", or to the
     # strategy of the stored app.
     return with_implied_strategy(app, old) if form.unreachableStrategy is None else app
