@@ -4,8 +4,8 @@ A *login* is an account: a name, a kind that determines its rights (see docs/acc
 hold no passwords. The programs reload a file when it changes, so adding or revoking a login restarts nothing.
 
 Only a secured cluster has these files, and only mesosctl's own implementation of Mesos and Marathon supports them. A
-cluster with Apache Mesos still runs mesosctl's Marathon. There only Marathon gets a file, which gives the ingress (the
-load balancer) its own account, so that the ingress needs no administrator's password.
+cluster with Apache Mesos runs mesosctl's Marathon by default. There only Marathon gets a file, which gives the ingress
+(the load balancer) its own account, so that the ingress needs no administrator's password.
 
 Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
 cluster's *vault*. The vault is the store of generated secrets. The passwords of agents and other programs are derived
