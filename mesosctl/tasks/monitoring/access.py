@@ -1,8 +1,8 @@
 """TLS and passwords for Prometheus, Alertmanager and the node exporters.
 
 Monitoring is *protected* if the cluster is secured and `hardening.protect_monitoring` is on. The passwords are then
-derived from the cluster's vault, its store of generated secrets. `derive_passwords` returns two during a rotation, and
-the first is the one in use.
+derived from the cluster's vault, which is its store of generated secrets. `vault.derive_passwords(name)` returns a
+user's passwords, with the current password first. There is a second password only during a rotation.
 
 This module builds each program's web configuration file, in the format of "HTTPS and authentication" in Prometheus'
 documentation. The programs read these files again for every connection, so replacing the secrets restarts nothing.
@@ -22,7 +22,7 @@ from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 USER = "prometheus"
-"""The Unix account of all three programs. Debian's packages use the same one."""
+"""The Unix account of all three programs. Debian's packages use this account too."""
 FOLDER = "/etc/mesos-node-exporter"
 CERTIFICATE, KEY, EXPORTER_WEB = (f"{FOLDER}/{name}" for name in ("certificate.pem", "key.pem", "web.yml"))
 FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
@@ -32,8 +32,8 @@ _READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
 ALERTS = "mesosctl-alerts"
 """The user name with which Prometheus logs in to Alertmanager.
 
-It is separate from the `METRICS` user, with which Prometheus scrapes its targets. `METRICS` must not have access to
-Alertmanager, because that API can silence alerts and shows webhook URLs.
+Prometheus scrapes its targets as another user, `METRICS`. That user must not have access to Alertmanager, because
+Alertmanager's API can silence alerts and shows webhook URLs.
 """
 GOSSIP_NAME = "mesos-alertmanager"
 """The name in the certificate with which the Alertmanagers connect to each other."""
@@ -51,11 +51,11 @@ def is_protected(cluster: Cluster) -> bool:
 
 
 def alerts_password(cluster: Cluster) -> str:
-    """Return the password of the `ALERTS` user.
+    """Return the password of `ALERTS_USER`.
 
-    Alertmanager needs a password even if monitoring is not protected. It then listens only on loopback, but tasks can
-    reach it there too. Such a cluster may have no vault, so the password is derived from the secrets that it guards:
-    the webhook URLs and the mail password.
+    Alertmanager needs a password even if monitoring is not protected. Alertmanager then listens only on loopback, but
+    tasks on the same host can still reach it. Such a cluster may have no vault. So the password is derived from the
+    only secrets at hand, which Alertmanager holds anyway: the webhook URLs and the mail password.
     """
     if cluster.vault and is_protected(cluster):
         return cluster.vault.derive_passwords(ALERTS)[0]
@@ -64,15 +64,17 @@ def alerts_password(cluster: Cluster) -> str:
 
 
 def gossips(cluster: Cluster) -> bool:
-    """Return whether the Alertmanagers form a gossip cluster, in which they agree on which of them sends each alert."""
+    """Return whether the Alertmanagers talk to each other ("gossip"), so that only one of them sends each alert."""
     return is_protected(cluster) and len(cluster.with_role(Role.MONITORING)) > 1
 
 
 def make_gossip_identity(cluster: Cluster) -> str:
     """Return the self-signed certificate and key, as PEM, with which the Alertmanagers authenticate each other.
 
-    All Alertmanagers share this certificate, and trust no other. Trusting the cluster's CA would also admit other
-    hosts. The key is derived from the vault, and Ed25519 signs without randomness, so every run writes the same file.
+    All Alertmanagers share this certificate, and trust no other. If they trusted the cluster's CA, any host of the
+    cluster could join them.
+
+    Every run returns the same text, because the key is derived from the vault, and Ed25519 signs without randomness.
     """
     # Imported late, because few commands need it.
     from cryptography import x509
@@ -112,8 +114,8 @@ def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
 
     assert cluster.vault
     certified = cluster.vault.find_certificate(host.name)
-    # The vault has no certificate for the host if the machine that runs mesosctl cannot issue one. A command that would
-    # have to install the certificate is refused elsewhere.
+    # The host may have no certificate yet, if the machine that runs mesosctl cannot issue certificates. The files are
+    # then left as they are. A safety check refuses any run that would have to install the missing certificate.
     if not certified:
         return []
 
@@ -158,8 +160,8 @@ def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:
 def _hash_with_bcrypt(salt_seed: str, generated_password: str) -> str:
     """Return the bcrypt hash of a password.
 
-    The salt is made from `salt_seed`, so that every run writes the same file. The cost factor is the lowest, because a
-    generated password cannot be guessed.
+    The salt is made from `salt_seed`, so that every run writes the same file. The lowest cost factor (04) is enough,
+    because a generated password cannot be guessed.
     """
     # Imported late, because few commands need it.
     import bcrypt

@@ -1,8 +1,11 @@
 """Installs and configures Alertmanager, which sends Prometheus' alerts to webhooks and by mail.
 
-It runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts. The functions
-here do not touch a host: they return resources, which describe its desired state, and shell commands that query
-Alertmanager there. Monitoring is *protected* if it uses TLS and passwords.
+Alertmanager runs on the hosts with the role `monitoring`, but only if the inventory lists receivers for alerts. The
+functions here do not touch a host. They return resources, which describe a host's desired state, and shell commands
+that query Alertmanager on a host.
+
+Monitoring is *protected* if it uses TLS and passwords. Several protected Alertmanagers "gossip": they talk to each
+other, so that only one of them sends each alert.
 
 For the file formats, see "Configuration" and "HTTPS and authentication" in Alertmanager's documentation.
 """
@@ -64,7 +67,7 @@ def runs_on(cluster: Cluster, host: Host) -> bool:
 
 
 def count_receivers(cluster: Cluster) -> dict[str, int]:
-    """Return the number of receivers of each kind in use, by Alertmanager's name for the kind."""
+    """Return the number of receivers of each kind, such as {"webhook": 2, "email": 1}. Unused kinds are left out."""
     alerts = cluster.settings(Monitoring).alerts
     counts = {"webhook": len(alerts.webhooks), "email": int(bool(alerts.mail))}
     return {integration: count for integration, count in counts.items() if count}
@@ -82,6 +85,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *programs.install_software(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
         Directory(path=FOLDER, mode="0750", group=access.USER),
         *_private_files(cluster),
+        # This command changes nothing. If its `check` fails, `apply` repeats the check, which stops the run with
+        # amtool's message.
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
         File(path=START_SCRIPT, content=render(START_SCRIPT, unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
@@ -102,7 +107,10 @@ def build_request(cluster: Cluster, path: str, body: str = "") -> str:
 
 
 def build_error_query(seconds: int) -> str:
-    """Return a shell command that prints the latest notification errors in the journal, for `find_failure_reason`."""
+    """Return a shell command that prints Alertmanager's notification errors of the last `seconds` from the journal.
+
+    `find_failure_reason` parses these lines.
+    """
     journal = f"journalctl --quiet --no-pager --output=cat --unit={SERVICE}.service --since=-{seconds}s 2>/dev/null"
     return f"{journal} | grep -a 'msg=.Notify.* err=' | tail -n 20"
 
@@ -110,8 +118,8 @@ def build_error_query(seconds: int) -> str:
 def find_failure_reason(integration: str, errors: Sequence[str]) -> str:
     """Return why the last notification of a kind (`webhook` or `email`) failed, or "" if the log lines do not say."""
     for line in reversed(errors):
-        # A line names the receiver, as in `webhook[0]`. The reason follows after `notify retry canceled…: ` or in
-        # `err="…"`.
+        # A line names the receiver, as in `webhook[0]`. The reason follows either after `notify retry canceled…: `, or
+        # as the value of `err="…"`.
         if match := re.search(rf"{integration}\[\d+\](?:: notify retry canceled[^:]*: |.*? err=\")([^;]*)", line):
             return printable(match[1].removesuffix('"').replace('\\"', ""))
     return ""
@@ -120,8 +128,8 @@ def find_failure_reason(integration: str, errors: Sequence[str]) -> str:
 def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     """Return Alertmanager's command-line flags.
 
-    If monitoring is not protected, Alertmanager listens only on loopback. Its clustering is turned off unless there are
-    several protected Alertmanagers.
+    If monitoring is not protected, Alertmanager listens only on loopback. Without gossip, an empty
+    `--cluster.listen-address` turns off its clustering.
     """
     settings = cluster.settings(Monitoring)
     port, gossip_port = settings.alerts.port, settings.alerts.gossip_port
@@ -155,7 +163,7 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
 
 
 def _private_files(cluster: Cluster) -> list[Resource]:
-    """Return the resources that write the configuration files, and remove those that are not needed.
+    """Return the resources that write the configuration files, and remove the files that are not needed.
 
     Only root and Alertmanager's group may read the files.
     """
@@ -168,6 +176,7 @@ def _private_files(cluster: Cluster) -> list[Resource]:
         contents[MAIL_CA] = mail.ca
 
     if access.gossips(cluster):
+        # One file has the key and the self-signed certificate that all Alertmanagers share. It is also their only CA.
         identity = {"cert_file": GOSSIP_IDENTITY, "key_file": GOSSIP_IDENTITY}
         server = {**identity, "client_ca_file": GOSSIP_IDENTITY, "client_auth_type": "RequireAndVerifyClientCert"}
         client = {**identity, "ca_file": GOSSIP_IDENTITY, "server_name": access.GOSSIP_NAME}
@@ -206,9 +215,9 @@ def _build_configuration(cluster: Cluster) -> dict[str, Any]:
 
 
 def _build_webhook_config(cluster: Cluster, url: str) -> dict[str, Any]:
-    """Return the `webhook_config` for a URL.
+    """Return the `webhook_config` for a URL, which includes the cluster's HTTP proxy if the URL needs it.
 
-    This function decides whether the URL needs the proxy, because Alertmanager before 0.26 has no `no_proxy` setting.
+    mesosctl has to apply the proxy's exceptions here, because Alertmanager before 0.26 has no `no_proxy` setting.
     """
     target = urlsplit(url)
     proxy = cluster.proxy.https if target.scheme == "https" else cluster.proxy.http

@@ -1,9 +1,14 @@
 """Finds out when a cluster's certificates expire, and turns that into warnings with advice on renewing them.
 
-There are three kinds: a host's own certificate (`HOST`), the CA that has signed it (`AUTHORITY`), and the certificates
-that the ingress, the cluster's reverse proxy, serves (`INGRESS`). For `mesosctl status`, `build_certificate_query`
-makes a host print the certificates that it has installed, `parse_certificate_answers` parses them, and
-`report_expiring_certificates` reports those that expire soon.
+There are three kinds of certificate:
+
+    HOST        a host's own certificate
+    AUTHORITY   the certificate of the CA that has signed a host's certificate
+    INGRESS     a certificate that the ingress (the cluster's reverse proxy) serves for apps
+
+`mesosctl status` uses this module in three steps. `build_certificate_query` makes a host print its installed
+certificates, `parse_certificate_answers` parses that output, and `report_expiring_certificates` reports the
+certificates that expire soon.
 """
 
 from __future__ import annotations
@@ -27,7 +32,10 @@ for _file in /etc/mesos-ingress/*.pem; do
 		sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "$_file"; }} | base64 -w 0)"
 done
 """
-"""Shell commands that print the certificates of the ingress. Each answer begins with the word `INGRESS`."""
+"""Shell commands that print the certificates of the ingress.
+
+They put the value of `INGRESS` before each chain, so that `_read_chain_expiries` can tell it from a host's chain.
+"""
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
@@ -54,12 +62,15 @@ def build_certificate_query(cluster: Cluster) -> str:
 
 
 def parse_certificate_answers(answers: Iterable[str]) -> tuple[Expiry, ...]:
-    """Return the earliest expiry of each kind in a host's answers to `build_certificate_query`."""
+    """Return the earliest expiry of each kind of certificate on a host.
+
+    Each answer is one base64 value that the commands from `build_certificate_query` have printed.
+    """
     return find_earliest_expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
 
 
 def list_declared_expiries(cluster: Cluster, host: Host) -> tuple[Expiry, ...]:
-    """Return the expiries of the certificate that `bootstrap` would install on a host, and of its CA."""
+    """Return when the certificate that `bootstrap` would install on a host expires, and when its CA expires."""
     tls = cluster.mesos.tls
     authorities = tls.ca if tls and tls.ca else ""
     return find_earliest_expiries([host.certificate + authorities] if host.certificate else [])
@@ -70,16 +81,18 @@ def find_earliest_expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     latest_first = sorted(
         (expiry for chain in chains for expiry in _read_chain_expiries(chain)), key=lambda expiry: -expiry.until
     )
-    # A later item replaces an earlier one of the same kind, so the earliest expiry remains.
+    # For each kind, the dictionary keeps the last item of the list, which is the earliest expiry.
     earliest = {expiry.kind: expiry for expiry in latest_first}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
 def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
-    """Yield the expiry of a chain's first certificate, and of each CA above it. For the ingress, the CAs are left out.
+    """Yield the expiry of a chain's first certificate, and of each CA above that certificate.
 
-    CAs that have not signed the certificate, directly or indirectly, are ignored, because CA bundles often keep expired
-    ones.
+    A CA counts only if it has signed the certificate, directly or indirectly. The others are ignored, because CA
+    bundles often contain expired CAs.
+
+    For a chain of the ingress, only the expiry of the first certificate is yielded.
     """
     from cryptography import x509
 
@@ -96,7 +109,7 @@ def _read_chain_expiries(chain: str) -> Iterator[Expiry]:
         return
     yield Expiry(HOST, int(current.not_valid_after_utc.timestamp()))
 
-    # Walk up the chain. If a CA has several certificates, the one that lasts longest counts.
+    # Walk up the chain. If a CA has several certificates, use the certificate that expires last.
     while issuers := [certificate for certificate in others if certificate.subject == current.issuer]:
         others = [certificate for certificate in others if certificate not in issuers]
         current = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
@@ -123,8 +136,9 @@ def report_expiring_certificates(
 def suggest_renewal_commands(cluster: Cluster, expired: set[str]) -> str:
     """Return the commands with which the operator renews the hosts' certificates.
 
-    `expired` names the hosts whose certificates have already expired. If a ZooKeeper server is among them, the whole
-    cluster has to be stopped first, because a restarted server would reject peers with expired certificates.
+    `expired_hosts` are the hosts whose certificates have already expired. If ZooKeeper uses TLS and one of its servers
+    is among them, the whole cluster has to be stopped first. A rolling restart would fail, because a restarted server
+    rejects peers with expired certificates.
     """
     servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:

@@ -1,9 +1,10 @@
-"""Monitoring as a component that mesosctl manages: its status, and what to remove on a reset.
+"""Describes monitoring to the rest of mesosctl: how to get its status, and what `mesosctl reset` removes.
 
-`COMPONENT`, at the end of the file, hands this to the rest of mesosctl. Most of the module serves `mesosctl status` and
-`doctor`, in three steps. `ask` returns the shell commands that query Prometheus and Alertmanager on one host. `read`
-parses their output into a `PrometheusState`. `judge` combines the states of all monitoring hosts into a
-`MonitoringHealth`.
+`COMPONENT`, at the end of the file, is the description that mesosctl's commands read.
+
+Most of the module serves `mesosctl status` and `doctor`, in three steps. `build_status_script` returns the shell
+commands that query Prometheus and Alertmanager on one host. `parse_status` parses their output into a
+`PrometheusState`. `judge_monitoring` combines the states of all monitoring hosts into a `MonitoringHealth`.
 """
 
 from __future__ import annotations
@@ -27,22 +28,22 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, select_role_statuses
 
 UNDELIVERED = "alerts-undelivered"
-"""The id of the problem that a host cannot send alerts."""
+"""The id under which `status` and `doctor` report that a host cannot send alerts."""
 QUERY_PATHS = {
     "prometheus_targets": "query?query=count(up)",
     "prometheus_down": "query?query=count(up==0)",
     "prometheus_alerts": "alerts",
 }
-"""The paths below /api/v1/ that are requested from Prometheus, by the key under which the host prints each response."""
+"""The requests to Prometheus, as paths below /api/v1/. The host prints each response under the request's key."""
 
 
 @frozen(kw_only=True)
 class PrometheusState:
-    """The state of a Prometheus, as it reports it."""
+    """What the Prometheus and the Alertmanager on one host report about themselves."""
 
     ready: bool
     targets: int = 0
-    """Number of targets that it reads metrics from."""
+    """The number of targets that Prometheus scrapes."""
     down: int = 0
     """The number of targets that do not answer."""
     alerts: tuple[str, ...] = ()
@@ -82,8 +83,9 @@ class MonitoringHealth:
         return not self.missing and not self.undelivering
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the summary that `mesosctl status` prints. `unasked`, the hosts that did not respond, is not used
-        here.
+        """Return the summary that `mesosctl status` prints.
+
+        Every component gets `unasked`, the hosts that could not be queried. Monitoring does not need it.
         """
         if not self.address:
             return Description("not ready", level="bad", missing=self.missing)
@@ -100,10 +102,12 @@ class MonitoringHealth:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses for `read`.
+    """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses.
 
-    The surrounding script defines `tell KEY VALUE`, which prints the line `$n KEY VALUE`. Each request prints an HTTP
-    response, whose first line is the status and whose last line is the body.
+    The commands become part of a larger script. That script defines `tell KEY VALUE`, which prints the line `$n KEY
+    VALUE` for `parse_status`. `$n` is a prefix that marks such lines.
+
+    Each request prints an HTTP response. Its first line is the status, and its last line is the body.
     """
     requests = (
         (key, configuration.build_prometheus_request(cluster, f"/api/v1/{path}")) for key, path in QUERY_PATHS.items()
@@ -112,6 +116,8 @@ def ask(cluster: Cluster, host: Host) -> str:
     if not alertmanager.runs_on(cluster, host):
         return script
 
+    # A recording rule in Prometheus' rules.yml counts the failed notifications of all Alertmanagers. The host's name is
+    # printed too, so that `parse_status` can pick out the failures of this host.
     failures_request = configuration.build_prometheus_request(
         cluster, "/api/v1/query?query=mesosctl:failed_notifications!=0"
     )
@@ -123,7 +129,7 @@ def ask(cluster: Cluster, host: Host) -> str:
 
 
 def read(answer: PrintedValues) -> PrometheusState:
-    """Parse the output of the commands from `ask`."""
+    """Parse the output of the commands from `build_status_script`."""
     targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUERY_PATHS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
     host, _, status_line = answer.first("alertmanager").partition(" ")  # all empty if the host has no Alertmanager
@@ -178,14 +184,16 @@ def _read_count(data: dict[str, Any]) -> int:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> MonitoringHealth | None:
-    """Combine the states of all monitoring hosts. Return None if there are none, or if not all of them were queried.
+    """Combine the states of all monitoring hosts.
 
-    The targets and alerts are those of the first Prometheus that is ready.
+    Return None if the cluster has no monitoring hosts, or if not all of them were queried. The numbers of targets and
+    the alerts are taken from the first Prometheus that is ready.
     """
     statuses = select_role_statuses(cluster, Role.MONITORING, hosts)
     if not statuses:
         return None
 
+    # `standings` maps each of a host's roles to what the role's service has reported, here a `PrometheusState`.
     states = {name: status.standings.get(Role.MONITORING) for name, status in statuses.items()}
     ready = {name: state for name, state in states.items() if isinstance(state, PrometheusState) and state.ready}
     missing = tuple(name for name in statuses if name not in ready)
@@ -209,7 +217,10 @@ def prometheus_url(cluster: Cluster, host: Host) -> str:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the unpacked releases and the directories that `mesosctl reset` removes too."""
+    """Return the unpacked releases and the directories that `mesosctl reset` removes after the services.
+
+    Removing an `Archive` needs only its `path`, so `source` and `sha256` are left empty.
+    """
     return [
         *(
             Archive(source=Path(), sha256="", path=software.home)
@@ -226,8 +237,8 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    # No other step has to remove the service from a host that has lost the role, because Ansible applies its monitoring
-    # role to every host anyway.
+    # This would name the modules that Ansible must apply to remove the service from a host that no longer does
+    # monitoring. None is needed, because Ansible applies its monitoring role to every host anyway.
     removed_by=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),

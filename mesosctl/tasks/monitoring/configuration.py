@@ -5,7 +5,7 @@ The named tuples here hold the values for the templates of prometheus.yml and ru
 
 Monitoring is *protected* if it uses TLS and passwords. "Bundled" refers to mesosctl's own implementation of Mesos and
 Marathon, which unlike Apache Mesos serves metrics in Prometheus' format. `cluster.vault` holds the generated secrets of
-a secured cluster, and is None in any other.
+a secured cluster, and is None if the cluster is not secured.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ from mesosctl.templates import render
 
 FOLDER = "/etc/mesos-prometheus"
 CONFIGURATION, RULES = f"{FOLDER}/prometheus.yml", f"{FOLDER}/rules.yml"
-# These constants, like the next ones, are paths of files. `WEB` is Prometheus' own configuration for TLS and passwords.
+# The paths of the files with the scrape jobs' passwords and CA. `WEB` configures TLS and passwords for Prometheus' own
+# port.
 MESOS_PASSWORD, MARATHON_PASSWORD, CA = (
     f"{FOLDER}/{name}" for name in ("mesos-password", "marathon-password", "ca.pem")
 )
@@ -90,11 +91,12 @@ class Rules(NamedTuple):
     marathon: str
     """The name of Marathon's Mesos framework, or "" if the cluster has no Marathon."""
     bundled: int
-    """1 if the masters and agents are the bundled ones, otherwise 0."""
+    """1 if the masters and agents are the bundled implementation, or 0 if they are Apache Mesos."""
     least_free_bytes: int
     notice_days: int
-    """How many days before a certificate expires an alert fires."""
+    """An alert fires this many days before a certificate expires."""
     sends_alerts: bool
+    """Whether the inventory lists receivers for alerts."""
     workload_alerts: tuple[WorkloadAlert, ...]
 
 
@@ -148,8 +150,8 @@ def _make_job(name: str, hosts: Sequence[Host], url: str, path: str = "/metrics"
 def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
     """Return the job for the Alertmanagers to which a host's Prometheus sends its alerts.
 
-    With protected monitoring, these are all Alertmanagers. Otherwise they listen only on loopback, so it is just the
-    one on the same host.
+    With protected monitoring, Prometheus sends to all Alertmanagers. Otherwise the Alertmanagers listen only on
+    loopback, so Prometheus can reach only the Alertmanager on its own host.
     """
     port = cluster.settings(Monitoring).alerts.port
     login = {"username": access.ALERTS, "password": ALERTS_PASSWORD}
@@ -160,7 +162,7 @@ def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
 
 
 def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
-    """Yield a job for the masters and a job for the agents, if they are the bundled ones."""
+    """Yield a job for the masters and a job for the agents, or nothing for Apache Mesos."""
     if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
 
@@ -190,9 +192,9 @@ def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
 
 
 def _mesos_credential(cluster: Cluster) -> tuple[str, str] | None:
-    """Return the user name and password with which Prometheus reads Mesos' metrics, or None.
+    """Return the user name and password with which Prometheus reads Mesos' metrics, or None if there is no account.
 
-    Only a secured cluster has an account that can do nothing but read metrics. Other clusters use an operator's
+    A secured cluster has a special account that can only read metrics. In other clusters, Prometheus uses an operator's
     credential.
     """
     operator = security.find_operator_credential(cluster)
@@ -213,7 +215,10 @@ def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
 
 
 def _build_secret_files(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
-    """Return the content of each password and CA file that the jobs refer to, and of the web configuration, by path."""
+    """Return the content of Prometheus' secret files, by path.
+
+    These are the password and CA files that `jobs` refer to, plus the web configuration if monitoring is protected.
+    """
     mesos_credential = _mesos_credential(cluster)
     marathon_credential = _marathon_credential(cluster)
     tls = cluster.mesos.tls

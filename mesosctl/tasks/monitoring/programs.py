@@ -1,8 +1,7 @@
 """What Prometheus, Alertmanager and the node exporter have in common: their installation and their systemd services.
 
-Each program comes from a Debian or Ubuntu package, unless the inventory names a release tarball for it. `refusals`
-reports the hosts on which that cannot work. The other functions return resources, which describe a host's desired
-state.
+Each program comes from a Debian or Ubuntu package, unless the inventory names a release tarball for it. `find_refusals`
+reports why a host cannot get the programs. The other functions return resources, which describe a host's desired state.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
 TEXTFILES = "/var/lib/mesos-node-exporter"
-"""The directory of the node exporter's textfile collector. It exports the metrics in these files along with its own."""
+"""The directory of the node exporter's textfile collector. The exporter also serves the metrics in the files there."""
 ALERTMANAGER_DATA = "mesos-alertmanager"
 """The subdirectory of `monitoring.data_dir` in which Alertmanager keeps its silences and its log of sent alerts."""
 _BLOCK = "0" + "?" * 25
@@ -45,7 +44,7 @@ DATA_ENTRIES = (
 
 
 class Software(NamedTuple):
-    """Prometheus, Alertmanager or the node exporter, and where it is found if installed from a package or a tarball."""
+    """The names and paths of one of the three programs, both as a Debian package and as a release tarball."""
 
     package: str
     """The name of the Debian package, and of the executable in it."""
@@ -67,8 +66,8 @@ ALERTMANAGER = Software("prometheus-alertmanager", "/opt/alertmanager", "alertma
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield the problems that prevent monitoring from being installed on a host.
 
-    A host needs systemd. For each program without a tarball in the inventory, it also needs an apt package that is new
-    enough for the TLS and passwords that the cluster uses.
+    A host needs systemd. It also needs an apt package for each program that has no tarball in the inventory. That
+    package must be new enough to support TLS and passwords, if the cluster uses them.
     """
     if not cluster.with_role(Role.MONITORING):
         return
@@ -98,7 +97,8 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             "set monitoring.node_exporter and monitoring.prometheus to newer releases",
         )
 
-    # Alertmanager supports passwords since version 0.22. TLS between several Alertmanagers (gossip) needs 0.24.
+    # Alertmanager supports passwords since version 0.22, which Debian 12 and Ubuntu 22 have. If several Alertmanagers
+    # talk to each other ("gossip"), they need TLS for that, which came in version 0.24 (Ubuntu 23).
     is_too_old = is_os_older_than(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
     if sends_alerts and not settings.alertmanager and is_too_old:
         yield Problem(
@@ -145,8 +145,9 @@ def install_software(
         Packages(
             names=(software.package,), manager="apt", proxy=list_package_manager_variables(cluster), notify=(service,)
         ),
-        # Debian starts the package's own service on installation, with default settings and possibly on our port. That
-        # service is disabled only if mesosctl has installed the package, which the shell function `recorded` tells.
+        # Debian starts the package's own service on installation, with default settings and possibly on our port, so
+        # that service is disabled. But it is left alone if the operator had installed the package. The shell function
+        # `recorded` succeeds only if mesosctl has installed the package.
         Command(
             name=f"{package} disabled in favour of {service}",
             check=f"! recorded 'package {package}' || ! systemctl is-enabled --quiet {package}",
@@ -166,5 +167,8 @@ def unit_file(service: str, unit: NamedTuple) -> File:
 
 
 def ready_service(name: str, request: str, status: int, facts: Facts) -> Service:
-    """Return a service that is ready once the shell command `request` prints an HTTP response with this status."""
+    """Return the resource for a running service.
+
+    The service counts as ready once the shell command `request` prints an HTTP response with this `status`.
+    """
     return Service(name=name, manager=facts.init, ready=f"{request} | grep -q '^HTTP/.* {status} '")

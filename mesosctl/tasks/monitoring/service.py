@@ -1,12 +1,13 @@
 """Installs Prometheus and Alertmanager on the hosts with the role `monitoring`, and a node exporter on every host.
 
-The functions here do not touch a host. They return resources, which describe its desired state. All services have names
-that begin with `mesos-`, so that an existing Prometheus is left alone.
+The functions here do not touch a host. They return resources, which describe the host's desired state. All services
+have names that begin with `mesos-`, so that an existing Prometheus is left alone.
 
-mesosctl's own masters, agents and Marathon export metrics for Prometheus themselves. Apache's masters and agents do
-not, and neither does Debian's ZooKeeper, whose package lacks the Prometheus provider. For those, the small service
-`mesos-metrics` polls them and writes the results into a file for the node exporter (see "Textfile Collector" in its
-documentation). This way no ZooKeeper server has to restart.
+mesosctl's own masters, agents and Marathon serve metrics in Prometheus' format. Apache's masters and agents cannot do
+that, and Debian's ZooKeeper package lacks the Prometheus provider. So the small service `mesos-metrics` polls these
+programs, and writes the results into a file that the node exporter serves (see "Textfile Collector" in the exporter's
+documentation). Polling needs no change to ZooKeeper's configuration, so turning on monitoring restarts no ZooKeeper
+server.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class PrometheusUnit(NamedTuple):
     mounts_flag: str = ""
     """The name of the node exporter's flag for excluding mount points, or "" to leave that flag out."""
     web: str = ""
-    """The whole flag that points to the web configuration for TLS and passwords, or "" if there is none."""
+    """The flag for the file that configures TLS and passwords, such as `--web.config.file=PATH`, or "" for no flag."""
     services: tuple[str, ...] = ()
     """The systemd services whose state the node exporter reports, in addition to `mesos-*`."""
 
@@ -93,9 +94,9 @@ class PollCommands(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install the monitoring services that a host should run, and remove the others.
+    """Return the resources that install the monitoring services which a host should run, and remove the other services.
 
-    A service is removed only if mesosctl has enabled it on the host (`facts.enabled`).
+    A service is removed only if mesosctl has enabled it on the host. `facts.enabled` lists those services.
     """
     monitored = bool(cluster.with_role(Role.MONITORING))
     desired: list[Resource] = []
@@ -116,7 +117,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that install and start the node exporter.
 
-    If monitoring is protected, the exporter requires TLS and a password.
+    `access.is_protected` tells whether monitoring uses TLS and passwords. If so, the exporter requires both.
     """
     settings = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
@@ -140,9 +141,9 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
 
 
 def _choose_mounts_flag(facts: Facts) -> str:
-    """Return the name of the node exporter's flag for excluding mount points. Version 1.2 renamed it.
+    """Return the name of the node exporter's flag for excluding mount points. Version 1.2 renamed that flag.
 
-    The flag is needed to override the default of Debian's build, which leaves out disks below /mnt and /media.
+    mesosctl sets the flag because Debian's build would otherwise leave out disks below /mnt and /media.
     """
     return "ignored-mount-points" if is_os_older_than(facts, debian=12, ubuntu=22) else "mount-points-exclude"
 
@@ -160,8 +161,8 @@ def _choose_web_flag(tarball: Tarball | None, facts: Facts) -> str:
 def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
     """Return the file of metrics that says when the host's certificate and its CA expire.
 
-    The dates are those of the certificates that the same run installs. So a host that misses a renewal keeps reporting
-    the old dates.
+    mesosctl writes this file in the same run in which it installs the certificates. If a host is down during a renewal,
+    it keeps both its old certificates and the old dates, so the metrics stay correct.
     """
     expiries = certificate_expiry.list_declared_expiries(cluster, host)
     if not expiries:
@@ -189,7 +190,7 @@ def _build_poll_commands(cluster: Cluster, host: Host) -> PollCommands | None:
     if host.has(Role.ZOOKEEPER):
         srvr, mntr = (zookeeper.build_four_letter_command(cluster, word) for word in ("srvr", "mntr"))
 
-    # Only Apache's masters and agents are polled, because they lack `PROMETHEUS_METRICS`.
+    # Only Apache's masters and agents are polled. mesosctl's own have the capability `PROMETHEUS_METRICS`.
     query_builders = {Role.MASTER: mesos.build_master_metrics_query, Role.AGENT: mesos.build_agent_metrics_query}
     snapshots = tuple(
         build_query(cluster, host)
@@ -222,7 +223,8 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
         ),
         Directory(path=configuration.FOLDER, mode="0750", group=USER),
         *configuration.files(cluster, host),
-        # Validate before the restart. If the files are invalid, the running Prometheus keeps the ones that it has read.
+        # Validate the files before the restart. If they are invalid, the run stops, and Prometheus keeps running with
+        # its old configuration.
         Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
         unit_file(
             PROMETHEUS,
@@ -235,7 +237,7 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
                 web=web,
             ),
         ),
-        # Prometheus is not started here, because it would report its targets as down. `start-cluster` starts it after
-        # them.
+        # Prometheus is not started here, because its targets are not running yet, and it would report them as down.
+        # `mesosctl start-cluster` starts Prometheus after the other services.
         replace(service, start=False),
     ]

@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 
 class WorkloadAlert(NamedTuple):
+    """An alert that fires while Marathon exports a certain metric for an app, pod or job."""
+
     name: str
     metric: str
     """The name of Marathon's metric, without its prefix."""
@@ -17,15 +19,17 @@ class WorkloadAlert(NamedTuple):
     minutes: int
     """How long the condition must last before the alert fires.
 
-    It must not exceed 3. A restarted Prometheus waits this long again before it fires, and Alertmanager meanwhile
-    resolves an alert that it has not heard of for 4 minutes.
+    The value must not exceed 3. After a restart, Prometheus waits this long again before it repeats an alert.
+    Alertmanager resolves an alert that has not been repeated for 4 minutes, so a longer wait would send a false
+    "resolved" notification.
     """
     summary: str
     """The alert's text, in Prometheus' template syntax."""
     held_by: tuple[str, ...] = ()
-    """Other metrics that keep a firing alert from being resolved while they are present.
+    """Other metrics of the same app. Once the alert fires, it keeps firing as long as any of these metrics is present.
 
-    They mark times during which the condition cannot be judged, or comes and goes.
+    They mark times when the condition cannot be judged, or comes and goes. For example, an app that keeps crashing has
+    all its instances now and then, but its alert about missing instances should not be resolved each time.
     """
 
 
