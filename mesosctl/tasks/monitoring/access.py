@@ -113,14 +113,14 @@ def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
         return [FileReverted(path=path) for path in FILES]
 
     assert cluster.vault
-    certified = cluster.vault.find_certificate(host.name)
+    host_certificate = cluster.vault.find_certificate(host.name)
     # The host may have no certificate yet, if the machine that runs mesosctl cannot issue certificates. The files are
     # then left as they are. A safety check refuses any run that would have to install the missing certificate.
-    if not certified:
+    if not host_certificate:
         return []
 
     # `identity` is the pair (certificate, key), so the contents are in the order of `FILES`.
-    contents = (*certified.identity, _format_web_config(cluster, {METRICS: metrics_password(cluster)}))
+    contents = (*host_certificate.identity, _format_web_config(cluster, {METRICS: metrics_password(cluster)}))
     return [
         File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)
         for path, content in zip(FILES, contents, strict=True)

@@ -145,6 +145,13 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     if not access.gossips(cluster):
         return (*flags, "--cluster.listen-address=")
 
+    # `--cluster.advertise-address` accepts only an IP address. For a host whose address is a DNS name, Alertmanager
+    # advertises the address of the default route instead, which the other flag permits even if it is public.
+    if is_address(host.address):
+        advertise_flag = f"--cluster.advertise-address={endpoint(host.address, gossip_port)}"
+    else:
+        advertise_flag = "--cluster.allow-insecure-public-advertise-address-discovery"
+
     peers = (other for other in cluster.with_role(Role.MONITORING) if other.name != host.name)
     return (
         *flags,
@@ -154,10 +161,7 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
         # waiting for a dead peer delays an alert by only 15 seconds.
         "--cluster.probe-timeout=3s",
         "--cluster.probe-interval=5s",
-        # This flag accepts only an IP address. Without it, Alertmanager advertises the address of the default route.
-        f"--cluster.advertise-address={endpoint(host.address, gossip_port)}"
-        if is_address(host.address)
-        else "--cluster.allow-insecure-public-advertise-address-discovery",
+        advertise_flag,
         *(f"--cluster.peer={endpoint(peer.address, gossip_port)}" for peer in peers),
     )
 

@@ -133,7 +133,7 @@ def report_expiring_certificates(
     return problems
 
 
-def suggest_renewal_commands(cluster: Cluster, expired: set[str]) -> str:
+def suggest_renewal_commands(cluster: Cluster, expired_hosts: set[str]) -> str:
     """Return the commands with which the operator renews the hosts' certificates.
 
     `expired_hosts` are the hosts whose certificates have already expired. If ZooKeeper uses TLS and one of its servers
@@ -141,14 +141,14 @@ def suggest_renewal_commands(cluster: Cluster, expired: set[str]) -> str:
     rejects peers with expired certificates.
     """
     servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:
+    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired_hosts:
         return "mesosctl stop-cluster && mesosctl bootstrap && mesosctl start-cluster"
     return "mesosctl bootstrap"
 
 
-def _suggest_fix(cluster: Cluster, kind: str, expired: set[str]) -> str:
+def _suggest_fix(cluster: Cluster, kind: str, expired_hosts: set[str]) -> str:
     if kind == INGRESS:
         return "renew the files of ingress.certificates, if there are any, then mesosctl bootstrap"
     if not cluster.secure:
         return "replace the files of mesos.tls, then mesosctl bootstrap"
-    return "mesosctl secure --rotate" if kind == AUTHORITY else suggest_renewal_commands(cluster, expired)
+    return "mesosctl secure --rotate" if kind == AUTHORITY else suggest_renewal_commands(cluster, expired_hosts)

@@ -166,7 +166,7 @@ def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
     if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
 
-    for name, role, flags_of, url_of in (
+    for name, role, get_flags, get_url in (
         (mesos.MASTER, Role.MASTER, master_flags, mesos.master_address),
         (mesos.AGENT, Role.AGENT, agent_flags, mesos.agent_address),
     ):
@@ -174,10 +174,10 @@ def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
             continue
 
         security_fields = {"ca": CA} if cluster.mesos.tls and cluster.mesos.tls.ca else {}
-        requires_login = flags_of(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
+        requires_login = get_flags(cluster, hosts[0]).get("authenticate_http_readonly") == "true"
         if requires_login and (credential := _mesos_credential(cluster)):
             security_fields |= {"username": credential[0], "password": MESOS_PASSWORD}
-        yield _make_job(name, hosts, url_of(cluster, hosts[0]), "/metrics/prometheus", **security_fields)
+        yield _make_job(name, hosts, get_url(cluster, hosts[0]), "/metrics/prometheus", **security_fields)
 
 
 def _make_marathon_jobs(cluster: Cluster) -> Iterator[Job]:
