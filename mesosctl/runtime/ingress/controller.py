@@ -1,14 +1,12 @@
-"""The main loop of the ingress, which keeps HAProxy in line with Marathon's routes and with the settings file.
+"""The main loop of the ingress, the HAProxy in front of Marathon's apps.
+
+The controller keeps HAProxy's configuration up to date with Marathon's routes and with the settings file. A "route" is
+one published port of an app. HAProxy serves each route with one backend. A backend has a fixed number of `server`
+lines, called "slots". A slot either holds a task's address or is free.
 
 In each round, the controller makes a plan of what to serve. If only tasks have changed, it updates the slots through
-HAProxy's runtime API. Otherwise it checks a new configuration and reloads. It then reports the result to Marathon, and
-writes it to `status.json` for `mesosctl status`.
-
-Words used here:
-- A *route* is one published port of an app. The *feed* fetches the routes from Marathon.
-- A *backend* serves one route in HAProxy. Each of its *slots* is a `server` line with a task's address, or is free.
-- The *findings* are the results of testing the served host names and the connections to the tasks.
-- A *trouble* is a message about a problem of the ingress itself, as opposed to a problem of one app.
+HAProxy's runtime API. Otherwise it has HAProxy check a new configuration and reload. It then tests the host names and
+tasks, reports the result to Marathon, and writes `status.json` for `mesosctl status`.
 """
 
 from __future__ import annotations
@@ -64,20 +62,22 @@ class _ProxyState(Enum):
 
 
 class IngressController:
-    """Runs HAProxy, and applies every change of the routes, the settings and the certificates to it."""
+    """Runs HAProxy, and updates it after every change of the routes, the settings or the certificates."""
 
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
         self._settings = read_settings(settings_file)
         self._identity = read_identity(settings_file, self._settings)
-        """The name under which this ingress reports to Marathon, and related details."""
+        """The name and address under which this ingress host reports to Marathon."""
         Path(self._settings.work_dir).mkdir(parents=True, exist_ok=True)
         Path(self._settings.run_dir, "empty").mkdir(parents=True, exist_ok=True)
 
         self._changed = asyncio.Event()
         self._feed = RouteFeed(lambda: self._settings, self._changed)
+        """Fetches the routes from Marathon."""
         self._reporter = IngressReporter(self._feed)
         self._findings = IngressFindings(self._changed)
+        """Tests the served host names and the connections to the tasks, and keeps the results."""
 
         self._haproxy = Haproxy(self._settings)
         self._acme_client = Dehydrated()
@@ -100,7 +100,8 @@ class IngressController:
     async def run(self) -> None:
         """Run HAProxy and the server for ACME challenges until SIGTERM or SIGINT.
 
-        SIGHUP retries failed orders of certificates. Raises HaproxyError or OSError.
+        SIGHUP makes the controller ask the ACME server again for certificates that it failed to get. Raises
+        HaproxyError or OSError.
         """
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
@@ -137,8 +138,8 @@ class IngressController:
     async def _update_once(self) -> None:
         """Read the settings, apply the current plan, and report the result.
 
-        If the update fails after HAProxy has started, HAProxy keeps its old configuration. The tasks in that
-        configuration are still kept up to date.
+        If the update fails after HAProxy has started, HAProxy keeps its old configuration. The slots of that
+        configuration still follow the tasks that start and stop.
         """
         failure = ""
         try:
@@ -186,9 +187,9 @@ class IngressController:
             await self._haproxy.run_commands(commands)
 
     async def _drop_refused_parts(self, plan: ProxyPlan) -> ProxyPlan:
-        """Return a plan that HAProxy accepts, by leaving out the routes and certificates that it refuses.
+        """Return a plan that HAProxy accepts, by leaving out the routes and certificates that HAProxy refuses.
 
-        Raises HaproxyError if the refusal cannot be blamed on any further route or certificate.
+        Raises HaproxyError if HAProxy still refuses the configuration when nothing more can be left out.
         """
         while objection := await self._check_configuration(plan, plan.certificates, plan.backends):
             culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
@@ -211,7 +212,7 @@ class IngressController:
         return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle)
 
     async def _reload(self, plan: ProxyPlan) -> None:
-        """Load the configuration of `plan`. The list of certificates was already written when the plan was checked."""
+        """Load the configuration of `plan`. `_check_configuration` has already written its list of certificates."""
         await self._refresh_running_slots()
         await self._haproxy.load(render(self._make_context(plan), plan.backends))
         log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
@@ -219,7 +220,9 @@ class IngressController:
             log.error("%s", trouble)
 
     async def _refresh_running_slots(self) -> None:
-        """Update the tasks in the running configuration, which is about to be replaced or cannot be replaced.
+        """Update the tasks in the configuration that HAProxy is running now.
+
+        This is needed just before a reload, and while a new configuration cannot be loaded.
 
         If an app has changed its access restrictions, its backend only loses tasks and gains none. A new task would
         otherwise be served with the old restrictions.
@@ -227,8 +230,8 @@ class IngressController:
         if self._applied is None:
             return
 
-        # The latest routes from Marathon, after deciding which app of a blue-green deployment group gets the host
-        # names.
+        # The latest routes from Marathon. If several apps share host names, as in a blue-green deployment,
+        # `resolve_members` pools their tasks.
         routes = {backend_name(member.route): member.route for member in resolve_members(self._feed.routes)}
         old_backends, new_backends = self._applied.backends, []
         for backend in old_backends:
@@ -254,7 +257,8 @@ class IngressController:
             plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._fetch_failed_tasks(plan)
         )
 
-        # Without revisions, the routes did not come from a Marathon that accepts reports.
+        # A revision is Marathon's version stamp on a route. The routes have none if they were read from disk, or come
+        # from an old Marathon that accepts no reports.
         if plan.fed.revisions is None:
             self._reporter.set_report(None)
         else:
@@ -278,7 +282,8 @@ class IngressController:
 
     def _make_status(self, plan: ProxyPlan, failure: str) -> dict[str, object]:
         """Return the content of `status.json`."""
-        troubles = (failure, *self._findings.list_host_troubles(plan), self._feed.trouble)  # the first is shown
+        # Problems of the ingress itself, as opposed to problems of one app. Only the first is shown.
+        troubles = (failure, *self._findings.list_host_troubles(plan), self._feed.trouble)
         return {
             "apps": len({route.app for route in plan.served}),
             "tasks": len({(backend.route.owner, slot) for backend in plan.backends for slot in backend.slots if slot}),
@@ -290,7 +295,7 @@ class IngressController:
 
 
 def _find_affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
-    """Return the host names that a reload from `old` to `new` may have changed for clients."""
+    """Return the host names whose routing or certificate may differ after a reload from `old` to `new`."""
     if old is None:
         return set()
 

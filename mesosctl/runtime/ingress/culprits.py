@@ -1,8 +1,8 @@
 """Finds out which certificates and routes make HAProxy refuse the ingress's configuration.
 
-A "route" is one published port of an app, and has one backend. One bad app or certificate must not block the others.
-This module bisects the configuration, letting HAProxy check each half, so that the ingress can leave out only the parts
-to blame.
+The ingress is the reverse proxy in front of the apps. A "route" is one published port of an app, and has one backend in
+HAProxy. One bad route or certificate must not block all the others. So this module bisects the configuration, and has
+HAProxy check each half. The ingress can then leave out only the bad parts.
 """
 
 from __future__ import annotations
@@ -27,9 +27,10 @@ _MAX_REASON_CHARACTERS = 300
 
 
 async def find_culprits(plan: ProxyPlan, find_error: ConfigurationCheck) -> dict[IngressRoute | ServerCertificate, str]:
-    """Return the certificates and routes of `plan` that HAProxy refuses, each with its reason.
+    """Return the certificates and routes of `plan` that HAProxy refuses, each with HAProxy's reason.
 
-    The result is empty if HAProxy refuses even a configuration without any certificates or routes.
+    HAProxy may refuse even a configuration without any certificates or routes. The cause then lies elsewhere, and the
+    result is empty.
     """
     no_certificates = certificate_list.make_trial_choice(())
     if await find_error(no_certificates, ()):
@@ -50,7 +51,8 @@ async def _bisect(
     if not parts or not (reason := await find_error(parts)):
         return []
     if len(parts) == 1:
-        # HAProxy's message begins with a position in the trial configuration, which would help nobody.
+        # Keep only the reason. HAProxy's message begins with a position in the temporary test configuration, which
+        # would help nobody.
         return [(parts[0], reason.rpartition(" : ")[2][:_MAX_REASON_CHARACTERS])]
     middle = len(parts) // 2
     return [*await _bisect(parts[:middle], find_error), *await _bisect(parts[middle:], find_error)]

@@ -1,11 +1,14 @@
 """Gets the routes that the ingress must serve, by long-polling `/v2/ingress` on any of Marathon's hosts.
 
 The ingress is the HAProxy in front of Marathon's apps. A "route" is one published port of an app, and its "upstreams"
-are the app's tasks. `route_key` identifies a route as "app:port index". Each response has a "digest". The next request
-sends the digest back, and Marathon answers when its routes no longer match it.
+are the app's tasks. `route_key` identifies a route as "app:port index".
 
-The feed selects the tasks that should get traffic, and resolves their agents' names to IP addresses. It also stores the
-latest routes on disk, so that the ingress can start while Marathon is down.
+Each response has a digest of the routes. The next request sends the digest back, and Marathon holds that request until
+the routes have a different digest.
+
+`RouteFeed` selects the tasks that should get traffic, and resolves their agents' names to IP addresses. A task on this
+very host may listen only at a loopback address, and is then given that address instead. The latest routes are also
+stored on disk, so that the ingress can start while Marathon is down.
 """
 
 from __future__ import annotations
@@ -41,7 +44,10 @@ _LOOKUP_TIMEOUT_SECONDS = 2
 _LOOPBACK_CHECK_SECONDS = 0.5
 """How often to check whether a task on this host has opened its port at a loopback address."""
 _PARALLEL_LOOKUPS = 4
-"""This is below the number of asyncio's threads, so that no lookup spends its timeout waiting in a queue."""
+"""How many DNS lookups run at once.
+
+The number is below the size of asyncio's thread pool, so that no lookup spends its timeout waiting for a thread.
+"""
 _NO_STATE_MESSAGE = "Marathon has no state at all, so the last routes are kept; deploying any app replaces them"
 
 
@@ -52,14 +58,14 @@ class _RoutesAnswer(msgspec.Struct):
     routes: list[msgspec.Raw] | None = None
     """None if nothing has changed since the digest in the request."""
     revisions: dict[str, RouteRevision] | None = None
-    """None if the Marathon is older than release 0.4."""
+    """The version of each route, by `route_key`. None if Marathon is from a mesosctl release before 0.4."""
     problems: dict[str, list[str]] = {}
     blank: bool = False
-    """Whether Marathon has no state at all."""
+    """Whether Marathon has no state at all, as when its data in ZooKeeper have been lost."""
 
 
 class FedRoutes(NamedTuple):
-    """The routes of one response from Marathon, prepared for the planner."""
+    """The routes of one response from Marathon, prepared for use in HAProxy's configuration."""
 
     routes: list[IngressRoute]
     """The routes, with only the upstreams that should get traffic, and with IP addresses instead of names."""
@@ -73,7 +79,7 @@ class FedRoutes(NamedTuple):
     None unless the routes come from a Marathon that accepts such reports.
     """
     local_tasks: LocalTasks = MappingProxyType({})
-    """The ids of the tasks on this host, each with the loopback addresses that its agent's name resolves to."""
+    """For each task on this host, the loopback addresses that the name of the task's agent resolves to, by task id."""
     loopback_only: Mapping[str, Sequence[Upstream]] = MappingProxyType({})
     """The upstreams that were given a loopback address because they listen nowhere else, by `route_key`."""
 
@@ -81,8 +87,8 @@ class FedRoutes(NamedTuple):
 class RouteFeed(MarathonFollower):
     """Keeps the current routes in `latest`, and sets the event `changed` whenever they change.
 
-    The base class finds a Marathon that answers, and calls `_poll` in a loop. `trouble` is the error message that
-    `mesosctl status` shows, or "".
+    The base class finds a Marathon that answers, and calls `_poll` in a loop. The attribute `trouble` holds an error
+    message for `mesosctl status`, or "".
     """
 
     def __init__(self, settings: Callable[[], IngressSettings], changed: asyncio.Event) -> None:
@@ -128,11 +134,12 @@ class RouteFeed(MarathonFollower):
         """
         answer = await self._fetch_next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
-            # Nothing has changed in Marathon. But a task may have moved to or from a loopback address since the routes
-            # were stored.
+            # Nothing has changed in Marathon. But the stored routes may be outdated, because `_watch_loopback_tasks`
+            # may have changed a task's address.
             if self.routes is not self._stored:
                 await self._store_routes()
             return answer.digest
+        # A Marathon that has lost its state must not take down the apps that are still running.
         if answer.blank and self.routes:
             self.trouble = _NO_STATE_MESSAGE
             return answer.digest
@@ -146,7 +153,7 @@ class RouteFeed(MarathonFollower):
         if not self.latest.unresolved:
             return answer.digest
         await asyncio.sleep(1)
-        # This is no real digest, so Marathon answers at once and the agents' names are looked up again.
+        # Return a made-up digest, so that Marathon answers at once and the agents' names are looked up again.
         return "unresolved"
 
     async def _resolve_routes(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
@@ -188,7 +195,7 @@ class RouteFeed(MarathonFollower):
             self.trouble = f"cannot write {self._file}: {error.strerror}"
 
     async def _resolve_agent(self, host: str) -> HostAddresses | None:
-        """Return the IP addresses of an agent. If the lookup fails, return its last known ones, or None."""
+        """Return the IP addresses of an agent. If the lookup fails, return the last known addresses, or None."""
         own_address = self._settings().own_address
         try:
             async with self._lookups, asyncio.timeout(_LOOKUP_TIMEOUT_SECONDS):
@@ -199,7 +206,7 @@ class RouteFeed(MarathonFollower):
 
 
 async def _redirect_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
-    """Return the routes with a loopback address for each task on this host that listens only there."""
+    """Return the routes with the loopback address filled in for each local task that listens at no other address."""
     if not resolved.local_tasks:
         return resolved
 
@@ -222,7 +229,7 @@ def _decode_routes(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:
 def _is_plain_address(host: str) -> bool:
     """Check whether `host` is an IP address that can go into HAProxy's configuration unchanged.
 
-    An IPv6 address with a zone cannot, because the zone may be any text.
+    An IPv6 address with a zone, such as `fe80::1%eth0`, is rejected, because the zone may be any text.
     """
     try:
         return "%" not in host and str(ipaddress.ip_address(host)) == host

@@ -1,13 +1,15 @@
 """Tests what the ingress's HAProxy is serving, and turns the results into reports for Marathon and `mesosctl status`.
 
-After each change, two kinds of tests run in the background. One requests each host name from HAProxy and checks the
-certificate and the backend (`proofs`). The other connects to each task from this host (`reachability`).
+A "route" is one published port of an app, and its "upstreams" are the app's tasks. The `ProxyPlan` describes what
+HAProxy currently serves.
 
-Words used here:
-- A *route* is one published port of an app, and its *upstreams* are the app's tasks.
-- A *fault* says why a route, or a part of it, is not served. A failed test becomes a fault.
-- The *plan* is what HAProxy has applied. `plan.fed` has the routes as they came from Marathon.
-- A *revision* identifies one version of a route. Reporting it tells Marathon that this version has been applied.
+After each change of the plan, two kinds of tests run in the background:
+
+- Each host name is requested from HAProxy, to check that it gets the right certificate and backend.
+- This host connects to each task, to check that the task is reachable.
+
+A failed test becomes a `RouteFault`, which says why a route or a part of it is not served. The plan has faults of its
+own, such as an occupied port.
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ class IngressFindings:
     ) -> None:
         """Start testing the host names and tasks that are new in `plan`, which HAProxy has just applied.
 
-        A name or task that has already passed is tested again only if it is in `doubted_hosts` or `doubted_tasks`.
+        A name or task that has already passed is tested again only if it is in `hosts_to_retest` or `tasks_to_retest`.
         """
         self._served = served
         self._name_tests.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
@@ -64,15 +66,17 @@ class IngressFindings:
     def make_report(
         self, plan: ProxyPlan, identity: IngressIdentity, refusal: str, failed_orders: dict[str, str]
     ) -> IngressReport:
-        """Return the report for Marathon: which revision of each route this host serves, and with which faults.
+        """Return the report for Marathon: which revision of each route this host serves, and the faults of each route.
 
-        `refusal` is the reason why HAProxy does not accept a newer plan, or "". `failed_orders` describes the ACME
-        orders that have failed.
+        A revision is Marathon's version stamp on a route. Sending it back tells Marathon that this version has been
+        applied. `refusal` is the reason why HAProxy does not accept a newer plan, or "". `failed_orders` describes the
+        ACME certificates that could not be obtained.
         """
         settings = plan.settings
         keys = {_make_route_key(route) for route in plan.fed.routes}
         revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
-        # An empty digest of the tasks tells Marathon that the route's tests have not finished yet.
+        # A revision includes a digest of the route's tasks. Reporting that digest as empty tells Marathon that the
+        # route's tests have not finished yet.
         untested_keys = {_make_route_key(route) for route in self._find_untried_routes(plan)}
         for key in revisions.keys() & untested_keys:
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
@@ -107,7 +111,8 @@ class IngressFindings:
 
     def list_host_troubles(self, plan: ProxyPlan) -> list[str]:
         """Return messages about what is wrong with this ingress host itself, as opposed to single apps."""
-        # `is_taken` means that another app gets the requests, which is the fault of the apps and not of this host.
+        # `is_taken` means that another app gets the name's requests. That is a conflict between apps, not a problem of
+        # this host.
         failures = self._name_tests.failures.values()
         return [*plan.troubles, *sorted(failure.message for failure in failures if not failure.is_taken)]
 
@@ -125,8 +130,8 @@ class IngressFindings:
             for route, faults in unreachable.items()
         ]
         outages += [f"{route.app}: {fault.message}" for route, fault in self._find_name_faults(plan)]
-        # The plan's faults with a host name mean that the HTTP or HTTPS port is occupied. That is a problem of the
-        # host.
+        # If a fault of the plan has a host name, the HTTP or HTTPS port is occupied. `list_host_troubles` reports that,
+        # so such faults are skipped here.
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
         other_problems = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
@@ -179,10 +184,9 @@ def _make_route_key(route: IngressRoute) -> str:
 
 
 def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
-    """Yield each served route that has one of `names`, with that name.
+    """Yield each served route that has one of `names`, together with that name.
 
-    Several routes can have the same name if they belong to one deployment group, such as the blue and the green version
-    of an app.
+    Several routes can have the same name, such as the blue and the green version of an app in a blue-green deployment.
     """
     by_url = {(name.host, name.path): name for name in names}
     if not by_url:
@@ -194,7 +198,7 @@ def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> It
 
 
 def _find_probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
-    """Yield the served routes whose tasks Marathon wants the ingress hosts to test."""
+    """Yield the served routes whose tasks must be tested. Marathon decides that, with `revision.probed`."""
     revisions = plan.fed.revisions or {}
     for route in plan.served:
         if (revision := revisions.get(_make_route_key(route))) and revision.probed:
@@ -202,11 +206,14 @@ def _find_probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
 
 
 def _make_task_contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
-    """Return how to test a task: with a request if its route says which protocol it speaks, or else by connecting."""
+    """Return how to test a task.
+
+    If the route's protocol is known, the test sends a request in that protocol. Otherwise it only opens a connection.
+    """
     address = (upstream.host, upstream.port)
     if route.hosts:
         return TaskContact(address, protocol=route.protocol, host_name=route.hosts[0])
-    # Without host names, "http1" is only the default, and the task may speak anything.
+    # For a route without host names, the protocol "http1" is only the default value, and the task may speak anything.
     return TaskContact(address, protocol="h2" if route.protocol == "h2" else "")
 
 
@@ -215,7 +222,7 @@ def _make_unreachable_fault(task: str, message: str) -> RouteFault:
 
 
 def _find_uncertified_names(plan: ProxyPlan) -> Iterator[str]:
-    """Yield the served host names for which there is no certificate, and for which none is ordered by ACME."""
+    """Yield the served host names that have no certificate and will not get one through ACME."""
     settings = plan.settings
     if not settings.has_https:
         return

@@ -28,7 +28,7 @@ class _ListeningSocket(NamedTuple):
 
 
 def is_available(address: str) -> bool:
-    """Check whether this host can listen at `address`. The only address that can fail is `::`, if IPv6 is off."""
+    """Check whether this host can listen at `address`. Only `::` is really tested, since it fails if IPv6 is off."""
     if address != "::":
         return True
     bind_errno = _try_bind("::1", port=0)
@@ -38,7 +38,8 @@ def is_available(address: str) -> bool:
 def is_busy(addresses: Iterable[str], port: int) -> bool:
     """Check whether the port is in use at any of `addresses`.
 
-    `haproxy -c` does not notice such a port, and the reload would then fail for all apps.
+    HAProxy's own configuration check (`haproxy -c`) does not notice an occupied port. A reload with that port would
+    then fail for all apps.
     """
     return any(_try_bind(address, port) == errno.EADDRINUSE for address in addresses)
 
@@ -69,7 +70,8 @@ def _read_listening_sockets() -> Iterator[_ListeningSocket]:
         with suppress(OSError), Path("/proc/net", table).open(encoding="ascii") as lines:  # IPv6 may be switched off
             next(lines, None)  # the titles of the columns
             for columns in map(str.split, lines):
-                # Linux lists the listening sockets first. On a busy ingress, a long list of connections follows.
+                # Linux lists the listening sockets first. Stop after them, because a busy ingress has a long list of
+                # connections.
                 if columns[_STATE] != _LISTENING:
                     break
                 address, _, port = columns[_LOCAL_ADDRESS].partition(":")

@@ -1,9 +1,11 @@
 """Lets the ingress (HAProxy) reach tasks on its own host that listen only at a loopback address.
 
-On Debian, a command that binds to `$HOST` listens only there, because Debian resolves the host's name to 127.0.1.1.
-Such a task refuses connections at the host's real address, which the ingress normally uses. The task is recognized by
-its listening socket. A test connection would not be reliable, because Docker's proxy accepts connections at every
-loopback address, even for a wrong container port.
+Marathon gives each task its agent's host name in `$HOST`, and many commands bind to that name. Debian resolves the
+host's own name to 127.0.1.1. Such a task therefore refuses connections at the host's real address, which the ingress
+normally uses.
+
+These tasks are recognized by their listening sockets. A test connection would not be reliable, because Docker's proxy
+accepts connections at every loopback address, even for a wrong container port.
 
 A "route" is one published port of an app, and `route_key` identifies it. An "upstream" is a task behind a route, with
 its address and port.
@@ -27,9 +29,10 @@ _ALL_ADDRESSES = ("0.0.0.0", "::")
 def find_loopback_only(
     routes: Sequence[IngressRoute], local_tasks: LocalTasks, listening: Collection[tuple[str, int]]
 ) -> dict[str, list[Upstream]]:
-    """Return the upstreams that listen only at a loopback address, changed to that address, by `route_key`.
+    """Return the upstreams that listen only at a loopback address, by `route_key`.
 
-    `listening` has the address and the port of each listening socket of this host.
+    Each returned upstream has the loopback address as its `host`. `listening` has the address and the port of each
+    listening socket of this host.
     """
     redirected: dict[str, list[Upstream]] = {}
     for route in routes:
@@ -47,7 +50,7 @@ def find_loopback_only(
 
 
 def redirect_upstreams(route: IngressRoute, loopback_only: Mapping[str, Sequence[Upstream]]) -> IngressRoute:
-    """Return the route with its upstreams replaced by those that `find_loopback_only` has found for it."""
+    """Return the route with the loopback addresses filled in. `loopback_only` is the result of `find_loopback_only`."""
     by_task = {upstream.task: upstream for upstream in loopback_only.get(route_key(route.app, route.index), ())}
     if not by_task:
         return route

@@ -1,6 +1,6 @@
-"""Creates and inspects the keys, signing requests and certificates of the ingress, as PEM text.
+"""Creates and inspects the keys, signing requests and certificates of the ingress (an HAProxy), as PEM text.
 
-A "chain" is a certificate followed by those of its issuers, and usually by its private key.
+A "chain" is a certificate followed by its issuers' certificates, and usually by its private key.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ _LONGEST_COMMON_NAME = 64
 
 
 def generate_account_key() -> str:
-    """Return a new key for an ACME account. It is RSA, because the ACME client dehydrated 0.7.0 accepts no other."""
+    """Return a new key for an ACME account.
+
+    The key is RSA, because version 0.7.0 of the ACME client `dehydrated` accepts no other type.
+    """
     return _key_to_pem(rsa.generate_private_key(public_exponent=65537, key_size=3072))
 
 

@@ -1,7 +1,8 @@
 """The data types that describe what the ingress's HAProxy should serve.
 
-The `planner` makes a `ProxyPlan` from Marathon's routes (one for each published port of an app) and the settings. The
-`controller` applies it, and compares the `layout` of two plans to find out whether HAProxy must reload.
+A "route" is one published port of an app. The module `planner` makes a `ProxyPlan` from Marathon's routes and the
+settings. The module `controller` applies the plan. HAProxy must reload only if the new plan's `layout` differs from the
+previous layout.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class ProxyLayout(NamedTuple):
     ports: WebPorts
     certificates: CertificateChoice
     routes: frozenset[tuple[IngressRoute, int]]
-    """The routes, each with the number of server slots in its backend."""
+    """The routes, each with the number of `server` lines in its backend."""
 
 
 class ProxyPlan(NamedTuple):
@@ -44,15 +45,17 @@ class ProxyPlan(NamedTuple):
     certificates: CertificateChoice
     backends: list[ProxyBackend]
     served: list[IngressRoute]
-    """The routes of `fed` whose tasks get traffic.
+    """The routes whose tasks get traffic.
 
-    In a deployment group, such as the blue and the green version of an app, that traffic may come through another app's
+    Such a route need not have a backend of its own. In a blue-green deployment, the tasks of two apps share one app's
     backend.
     """
     faults: dict[str, list[RouteFault]]
     """Why a route or a part of it cannot be served, by `route_key`."""
     troubles: list[str]
-    """Messages about other things that cannot be used: certificates, and the HTTP or HTTPS port."""
+    """Messages about problems that concern no single route: unusable certificates, and an occupied HTTP or HTTPS
+    port.
+    """
 
     @property
     def layout(self) -> ProxyLayout:

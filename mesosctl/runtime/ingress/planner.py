@@ -1,12 +1,11 @@
 """Decides what the ingress's HAProxy serves, from Marathon's routes and the host's settings.
 
 A "route" is one published port of an app. Clients reach it by its host names at the "web ports" (HTTP and HTTPS), or at
-its own "service port". Each route gets a backend, whose "slots" are the `server` lines with its tasks. The apps of a
-"deployment group", such as a blue and a green version, may share host names and ports.
+its own "service port". Each route gets a backend, whose "slots" are the `server` lines with its tasks.
 
-Whatever cannot be served is left out of the plan and reported, so that everything else still works. That applies to a
-port that is in use or not allowed, and to a route or certificate that HAProxy refuses. A problem of one route is a
-"fault", and any other is a "trouble".
+Some things cannot be served: a port that is in use or not allowed, or a route or certificate that HAProxy refuses.
+These are left out of the plan and reported, so that everything else still works. The plan lists the problems of single
+routes in `faults`, and all other problems in `troubles`.
 """
 
 from __future__ import annotations
@@ -35,17 +34,17 @@ GetAcmeChains = Callable[[Iterable[str], AcmeSettings | None], dict[str, str]]
 
 
 class Planner:
-    """Makes plans, and remembers between them what HAProxy has refused and which ports are occupied."""
+    """Makes plans. From one plan to the next, it remembers what HAProxy has refused and which ports are occupied."""
 
     def __init__(self, issued_chains: GetAcmeChains) -> None:
         self._get_acme_chains = issued_chains
         self.refused: dict[IngressRoute | ServerCertificate, str] = {}
         """The routes (without their tasks) and certificates that HAProxy refuses to load, each with its reason."""
         self.port_holders: dict[int, str] = {}
-        """The other programs that occupy ports which the ingress needs, by port."""
+        """For each port that the ingress needs but cannot open, a description of the program that occupies it."""
 
     def make_plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
-        """Return the plan for the routes in `fed`, which come from Marathon.
+        """Return the plan for the given routes from Marathon.
 
         `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
         server slots.
@@ -53,11 +52,14 @@ class Planner:
         listening = running.listening if running else set()
         ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), listening)
         current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
-        facts = settings.facts  # which routes this ingress serves, and which of them are public
+        # These rules say which routes this ingress serves, and which of them are public.
+        facts = settings.facts
         fed_routes = {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
-        # Each member is one route, with the tasks that it pools and the names that it shares in its deployment group.
+        # Apps in one "deployment group", such as a blue and a green version, may use the same host names and ports.
+        # `resolve_members` returns one member for each route. It pools the tasks of such apps, and assigns each shared
+        # name to one of them.
         for member in resolve_members(filter(facts.serves, fed.routes)):
             route = member.route
             servable, route_faults = self._find_servable_part(member, settings, listening)
@@ -67,7 +69,8 @@ class Planner:
                 if needs_backend:
                     slots = assign_slots(route, current_slots.get(backend_name(route), ()))
                     backends.append(ProxyBackend(servable, facts.is_public(route), slots))
-                # With `shared` names, its tasks get traffic through the backend of another app in the group.
+                # If `member.shared` is set, another app's backend serves this route's names, and sends traffic to this
+                # route's tasks too.
                 if needs_backend or member.shared:
                     served.append(fed_routes[route.app, route.index])
             if route_faults:
@@ -88,9 +91,10 @@ class Planner:
     def _find_servable_part(
         self, member: GroupMember, settings: IngressSettings, listening: set[int]
     ) -> tuple[IngressRoute | None, list[RouteFault]]:
-        """Return the part of a route that can be served, without its tasks, and the faults that explain the rest.
+        """Return the part of a route that can be served, and a fault for each part that cannot.
 
-        A service port that is not available is removed. The route is None if HAProxy refuses it altogether.
+        The returned route has no tasks, and has no service port if that port is unavailable. It is None if HAProxy
+        refuses the route altogether.
         """
         # `own_part` is the route without the host names and the port that another app of its group serves.
         servable = _replace(member.own_part, instances=0, upstreams=())
@@ -116,15 +120,16 @@ class Planner:
     def _choose_web_ports(
         self, settings: IngressSettings, current: WebPorts, listening: set[int]
     ) -> tuple[WebPorts, list[str]]:
-        """Return the HTTP and HTTPS ports to listen on, and a message for each one that another program occupies.
+        """Return the HTTP and HTTPS ports to listen on, and a message for each configured port that is occupied.
 
-        If a newly configured port is occupied, the port in `current` that it should replace stays open instead.
+        `current` has the ports that are open now. If the settings move a protocol to an occupied port, its current port
+        stays open instead.
         """
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
         for port, previous in zip(configured, current, strict=True):
             if port and (conflict := self._describe_port_conflict(settings, port, listening)):
-                # The previous port cannot stay open for this protocol if the settings now give it to the other one.
+                # The previous port cannot stay open if the settings now assign it to the other protocol.
                 ports.append(None if previous in configured else previous)
                 troubles.append(conflict)
             else:
@@ -132,7 +137,10 @@ class Planner:
         return WebPorts(*ports), troubles
 
     def _describe_port_conflict(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
-        """Return a message that names the other program which occupies a port, or "" if none does."""
+        """Return a message that names the program which occupies a port, or "" if the ingress can use the port.
+
+        `own_ports` are the ports on which HAProxy itself already listens.
+        """
         if port in listening or not listeners.is_busy(settings.addresses, port):
             self.port_holders.pop(port, None)
             return ""
@@ -153,8 +161,8 @@ class Planner:
 
         files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
 
-        # ACME orders no certificate for the names in the user's own files. A file that cannot be used must not have
-        # that effect, so remove it from that list.
+        # No ACME certificate is ordered for a name that a file in `own_certificates` covers. An unusable file must not
+        # prevent the order, so such files are removed from `own_certificates`.
         acme = settings.acme
         if acme:
             usable = {certificate.source for certificate in files}

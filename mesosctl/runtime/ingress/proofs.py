@@ -2,7 +2,7 @@
 
 Each test request (a "probe") carries a secret token that HAProxy recognizes. After each change, the ingress checks that
 every host name gets the right certificate and the right backend. HAProxy answers these probes itself, so no task is
-disturbed. The ingress's option `--probe` goes further, and also reaches one task behind each name.
+disturbed. The command `mesos-ingress --probe` goes further, and also reaches one task behind each name.
 
 A "route" is one published port of an app, and has one backend. `route_key` identifies it as "app:port index".
 """
@@ -62,11 +62,11 @@ class ProbeFailure(NamedTuple):
     fault: ProofFault
     message: str
     is_taken: bool = False
-    """Whether the requests go to another app. In that case the apps' labels are to blame, and not this host."""
+    """Whether the name's requests go to another app. The cause is then a conflict between apps, and not this host."""
 
 
 class ServedName(msgspec.Struct, frozen=True, kw_only=True):
-    """A host name and a path, with the app, port index and certificate that a client must get for them."""
+    """A host name and a path, with the app, port index and certificate that a client should reach there."""
 
     app: str
     index: int
@@ -83,7 +83,10 @@ class ServedName(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ServedNames(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything needed to probe the ingress. It is saved as `SERVED_FILE`, for root only because of the token."""
+    """Everything needed to probe the ingress.
+
+    It is saved in `SERVED_FILE` for `--probe`. Only root may read that file, because it contains the token.
+    """
 
     address: str
     ports: WebPorts
@@ -130,7 +133,7 @@ def list_served_names(plan: ProxyPlan, token: str) -> ServedNames:
 
 
 async def find_route_failure(served: ServedNames, name: ServedName) -> ProbeFailure | None:
-    """Return why a name does not get its certificate and backend at every open port, or None if it does.
+    """Check that a name gets the right certificate and backend at every open port. Return the failure, or None.
 
     A failed probe is repeated twice before it counts.
     """
@@ -183,7 +186,7 @@ async def _probe_route(served: ServedNames, name: ServedName) -> ProbeFailure | 
 
 
 async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | None:
-    """Send a probe to a task behind a name, and return the failure if none answers."""
+    """Send a probe through HAProxy to one of the name's tasks. Return a failure if no task answers, or else None."""
     if not (port := served.ports.https or served.ports.http):
         return ProbeFailure(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
     try:
@@ -195,7 +198,7 @@ async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | N
 
 
 async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _ProbeResponse:
-    """Send one probe to HAProxy at `port`, and return its response. Raises OSError if there is none."""
+    """Send one probe to HAProxy at `port`, and return its response. Raises OSError if HAProxy does not respond."""
     tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
     request_lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
 
@@ -219,7 +222,7 @@ async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: P
 def client_context() -> ssl.SSLContext:
     """Return the TLS context for probes.
 
-    It verifies nothing, because the caller compares the certificate itself with the one that was chosen.
+    It verifies nothing, because the probe itself compares the server's certificate with the expected certificate.
     """
     return client_tls.create_unverified_context()
 

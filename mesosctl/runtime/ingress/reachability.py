@@ -1,7 +1,8 @@
 """Tests whether this ingress host (with HAProxy) can connect to a task, and whether the task speaks the right protocol.
 
-Marathon's health checks do not show that, because they take another path through the network. A failed test can make
-Marathon roll a release back, so the test is lenient: a task that accepts the connection but is slow or silent passes.
+Marathon's health checks cannot replace this test, because they take another path through the network. If the test
+fails, Marathon may roll back the app's new version. So the test is lenient: a task passes if it accepts the connection
+and is merely slow or silent.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _USUAL_HTTP1_ANSWER = re.compile(rb"HTTP/1\.[01] (?!400)")
 
 
 class TaskContact(NamedTuple):
-    """The address of a task's port, and the protocol and host name with which HAProxy talks to it."""
+    """How HAProxy talks to a task: the address of the task's port, the protocol, and the host name in requests."""
 
     address: TaskAddress
     protocol: str = ""
@@ -63,8 +64,8 @@ async def _find_http2_error(contact: TaskContact) -> str | None:
 async def _find_http1_error(contact: TaskContact) -> str | None:
     """Return an error if the task turns out to speak TLS or HTTP/2 instead of plain HTTP/1.
 
-    An app may refuse or drop this one test request. A bad response alone is therefore no error. It only becomes one if
-    another protocol works.
+    An app may refuse or drop this particular test request, so a bad response alone is not an error. An error is
+    returned only if the task then answers in another protocol.
     """
     request = (
         f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"

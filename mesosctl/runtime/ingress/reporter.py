@@ -1,4 +1,4 @@
-"""Sends Marathon the report of which apps and URLs this ingress host's HAProxy serves.
+"""Tells Marathon which apps and URLs the HAProxy on this ingress host serves.
 
 The report is sent at once after each change, and repeated regularly so that Marathon knows that the host is alive.
 """
@@ -23,7 +23,10 @@ _TIMEOUT = aiohttp.ClientTimeout(total=REPORT_SECONDS)
 
 
 class IngressReporter:
-    """Posts the latest report, over the connection to Marathon that `follower` has found to work."""
+    """Posts the latest report to Marathon.
+
+    `follower` is the object that fetches the apps' routes from Marathon. The reporter borrows its working connection.
+    """
 
     def __init__(self, follower: MarathonFollower) -> None:
         self._follower = follower

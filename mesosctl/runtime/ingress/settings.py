@@ -44,7 +44,8 @@ class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `policy.json`, which lies next to the settings file.
 
-    It is a separate file because earlier releases refuse a settings file with unknown keys.
+    These keys have a file of their own, because the ingress of an earlier release refuses a settings file with unknown
+    keys. That older ingress may still be running during an upgrade.
     """
 
     trusted_proxies: tuple[str, ...] = ()
@@ -54,8 +55,9 @@ class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
     strict_headers: bool = False
     """Whether all forwarding headers are removed from requests that do not come from a trusted proxy."""
     strict_paths: bool = False
-    """Whether a path prefix matches only whole segments, and requests with `..` are refused for routes with a
-    prefix.
+    """Whether path prefixes are matched strictly.
+
+    If so, `/api` does not match `/apix`, and an app with a path prefix gets no requests that contain `/../`.
     """
     cookie_per_app: bool = False
     """Whether each app has its own cookie for sticky sessions."""
@@ -91,13 +93,14 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     reserved_ports: tuple[tuple[int, int], ...] = ()
     """The ranges of ports that apps may not use, even within `service_ports`."""
     groups: tuple[str, ...] = ("external",)
-    """The values of the label `HAPROXY_GROUP` whose apps are public."""
+    """An app is public if its label `HAPROXY_GROUP` has one of these values."""
     internal_networks: tuple[str, ...] = ()
+    """The networks whose clients may also reach the apps that are not public."""
     timeout: int = 30
     """Seconds that a client or a task may be silent during an HTTP request."""
     policy: IngressPolicy = IngressPolicy()
     own_address: str = ""
-    """The address at which the other hosts reach this one. `read_settings` takes it from the identity."""
+    """The address at which the other hosts reach this host. `read_settings` takes it from `identity.json`."""
 
     @property
     def facts(self) -> IngressFacts:
@@ -122,7 +125,7 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
 class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
     """The content of `identity.json`, which lies next to the settings file and describes this ingress host.
 
-    It is a separate file because earlier releases refuse a settings file with unknown keys.
+    It is a separate file for the same reason as `policy.json`.
     """
 
     name: str
@@ -131,7 +134,7 @@ class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
     hosts: tuple[str, ...] = ()
     """The names of all ingress hosts."""
     ip: str = ""
-    """The IP address behind `address`, if that is a name."""
+    """The IP address that `address` resolves to, if `address` is a host name."""
 
 
 def read_settings(file: Path) -> IngressSettings:

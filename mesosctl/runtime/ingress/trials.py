@@ -1,7 +1,7 @@
 """Runs the ingress's tests of host names and tasks in the background, and keeps their results.
 
-The thing that is tested is called a "subject". Each subject is tried again and again until it succeeds once. After that
-it is left alone, unless the caller "doubts" the result and so asks for a new test.
+The thing that is tested is called a "subject". Each subject is tested again and again until it succeeds once. After
+that it is only tested again if the caller asks for a retest.
 """
 
 from __future__ import annotations
@@ -42,9 +42,10 @@ class Trials(Generic[Subject, Failure]):
         self._retries = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
 
     def watch(self, subjects: set[Subject], *, doubted: Collection[Subject] = ()) -> None:
-        """Set the subjects to test. New ones are tested, and so are those in `doubted`.
+        """Replace the set of subjects.
 
-        Subjects that are no longer in the set are forgotten.
+        New subjects are tested, and the subjects in `to_retest` are tested again. Subjects that are no longer in the
+        set are forgotten.
         """
         for subject in self._watched - subjects:
             if running := self._running.pop(subject, None):
@@ -81,7 +82,8 @@ class Trials(Generic[Subject, Failure]):
         else:
             self.failures.pop(subject, None)
 
-        # Whoever waits for `changed` goes through all subjects, so waking it for each of thousands of results would
-        # take quadratic time. It is woken only for the last few results, and polls every second anyway.
+        # The ingress controller waits for `changed`, and then goes through all subjects. Waking it for each of
+        # thousands of results would take quadratic time. So it is woken only when few subjects are still untried. It
+        # also polls every second.
         if is_news and len(self.untried) < _PARALLEL_ATTEMPTS:
             self._changed.set()
