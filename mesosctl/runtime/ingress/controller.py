@@ -162,14 +162,14 @@ class IngressController:
 
     async def _apply_plan(self) -> None:
         """Make a plan and apply it: through the runtime API if only tasks have changed, and by a reload otherwise."""
-        plan, running = self._make_plan(), self._applied
+        plan, previous_plan = self._make_plan(), self._applied
         # The layout is everything that only a reload can change.
-        if running and self._state is _ProxyState.LOADED and plan.layout == running.layout:
-            await self._change_slots(running.backends, plan.backends)
+        if previous_plan and self._state is _ProxyState.LOADED and plan.layout == previous_plan.layout:
+            await self._change_slots(previous_plan.backends, plan.backends)
         else:
             plan = await self._drop_refused_parts(plan)
             await self._reload(plan)
-            self._hosts_to_retest |= _find_affected_hosts(running, plan)
+            self._hosts_to_retest |= _find_affected_hosts(previous_plan, plan)
 
         self._state, self._applied = _ProxyState.LOADED, plan
         self._renewal.start_orders(plan.settings)
@@ -191,11 +191,11 @@ class IngressController:
 
         Raises HaproxyError if HAProxy still refuses the configuration when nothing more can be left out.
         """
-        while objection := await self._check_configuration(plan, plan.certificates, plan.backends):
+        while haproxy_error := await self._check_configuration(plan, plan.certificates, plan.backends):
             culprits = await find_culprits(plan, functools.partial(self._check_configuration, plan))
             has_new_culprit = not culprits.keys() <= self._planner.refused.keys()
             if not has_new_culprit:
-                raise HaproxyError(f"HAProxy refuses its configuration: {objection}")
+                raise HaproxyError(f"HAProxy refuses its configuration: {haproxy_error}")
             # The planner leaves out everything in `refused`.
             self._planner.refused |= culprits
             plan = self._make_plan()

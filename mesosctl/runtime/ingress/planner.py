@@ -49,30 +49,30 @@ class Planner:
         `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
         server slots.
         """
-        listening = running.listening if running else set()
-        ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), listening)
+        own_ports = running.listening if running else set()
+        ports, port_troubles = self._choose_web_ports(settings, running.ports if running else WebPorts(), own_ports)
         current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
         # These rules say which routes this ingress serves, and which of them are public.
-        facts = settings.facts
-        fed_routes = {(route.app, route.index): route for route in fed.routes}
+        access_rules = settings.facts
+        original_routes = {(route.app, route.index): route for route in fed.routes}
 
         backends, served, faults = [], [], {}
         # Apps in one "deployment group", such as a blue and a green version, may use the same host names and ports.
         # `resolve_members` returns one member for each route. It pools the tasks of such apps, and assigns each shared
         # name to one of them.
-        for member in resolve_members(filter(facts.serves, fed.routes)):
+        for member in resolve_members(filter(access_rules.serves, fed.routes)):
             route = member.route
-            servable, route_faults = self._find_servable_part(member, settings, listening)
+            servable, route_faults = self._find_servable_part(member, settings, own_ports)
             route_faults += _make_host_name_faults(route, port_troubles)
             if servable:
                 needs_backend = bool(servable.port or servable.hosts)
                 if needs_backend:
                     slots = assign_slots(route, current_slots.get(backend_name(route), ()))
-                    backends.append(ProxyBackend(servable, facts.is_public(route), slots))
+                    backends.append(ProxyBackend(servable, access_rules.is_public(route), slots))
                 # If `member.shared` is set, another app's backend serves this route's names, and sends traffic to this
                 # route's tasks too.
                 if needs_backend or member.shared:
-                    served.append(fed_routes[route.app, route.index])
+                    served.append(original_routes[route.app, route.index])
             if route_faults:
                 faults[route_key(route.app, route.index)] = route_faults
 
@@ -89,7 +89,7 @@ class Planner:
         )
 
     def _find_servable_part(
-        self, member: GroupMember, settings: IngressSettings, listening: set[int]
+        self, member: GroupMember, settings: IngressSettings, own_ports: set[int]
     ) -> tuple[IngressRoute | None, list[RouteFault]]:
         """Return the part of a route that can be served, and a fault for each part that cannot.
 
@@ -99,7 +99,7 @@ class Planner:
         # `own_part` is the route without the host names and the port that another app of its group serves.
         servable = _replace(member.own_part, instances=0, upstreams=())
         faults = []
-        if member.route.port and (fault := self._find_port_fault(settings, member.route.port, listening)):
+        if member.route.port and (fault := self._find_port_fault(settings, member.route.port, own_ports)):
             servable = _replace(servable, port=None)
             faults.append(fault)
 
@@ -108,17 +108,17 @@ class Planner:
             return None, [*faults, RouteFault(reason=UrlReason.REFUSED, message=message)]
         return servable, faults
 
-    def _find_port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
+    def _find_port_fault(self, settings: IngressSettings, port: int, own_ports: set[int]) -> RouteFault | None:
         """Return why a service port cannot be opened, or None if it can."""
         if not settings.allows(port):
             message = f"port {port} is not a free one of ingress.service_ports"
             return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
-        if conflict := self._describe_port_conflict(settings, port, listening):
+        if conflict := self._describe_port_conflict(settings, port, own_ports):
             return RouteFault(reason=UrlReason.PORT_IN_USE, message=conflict, port=port)
         return None
 
     def _choose_web_ports(
-        self, settings: IngressSettings, current: WebPorts, listening: set[int]
+        self, settings: IngressSettings, current: WebPorts, own_ports: set[int]
     ) -> tuple[WebPorts, list[str]]:
         """Return the HTTP and HTTPS ports to listen on, and a message for each configured port that is occupied.
 
@@ -128,7 +128,7 @@ class Planner:
         configured = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
         ports, troubles = [], []
         for port, previous in zip(configured, current, strict=True):
-            if port and (conflict := self._describe_port_conflict(settings, port, listening)):
+            if port and (conflict := self._describe_port_conflict(settings, port, own_ports)):
                 # The previous port cannot stay open if the settings now assign it to the other protocol.
                 ports.append(None if previous in configured else previous)
                 troubles.append(conflict)
@@ -136,12 +136,12 @@ class Planner:
                 ports.append(port)
         return WebPorts(*ports), troubles
 
-    def _describe_port_conflict(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
+    def _describe_port_conflict(self, settings: IngressSettings, port: int, own_ports: set[int]) -> str:
         """Return a message that names the program which occupies a port, or "" if the ingress can use the port.
 
         `own_ports` are the ports on which HAProxy itself already listens.
         """
-        if port in listening or not listeners.is_busy(settings.addresses, port):
+        if port in own_ports or not listeners.is_busy(settings.addresses, port):
             self.port_holders.pop(port, None)
             return ""
         if port not in self.port_holders:
