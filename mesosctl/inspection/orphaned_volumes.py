@@ -1,8 +1,10 @@
 """Finds orphaned persistent volumes for `mesosctl doctor`.
 
-A volume is orphaned if Marathon created it under an earlier framework id. Its data is intact, but no instance will get
-it again. If an instance is still waiting for the volume, `doctor` reports a "cause" of trouble, and otherwise only a
-warning.
+A Marathon that has lost its state registers with the master under a new framework id. The volumes that it created under
+the old id are then orphaned. Their data is intact, but no app instance will get them again.
+
+If an instance is still waiting for such a volume, `doctor` reports a "cause", which makes the cluster count as
+unhealthy. Otherwise it only reports a warning.
 """
 
 from __future__ import annotations
@@ -27,6 +29,8 @@ MAX_LISTED_VOLUMES = 5
 
 @dataclass(frozen=True, slots=True)
 class OrphanedVolumes:
+    """The orphaned volumes of a cluster."""
+
     awaited: Sequence[Volume] = ()
     """The volumes that an instance is still waiting for. That instance will never start."""
     left_over: Sequence[Volume] = ()
@@ -62,11 +66,13 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
     with_volumes = (name for name, host in facts.items() if host.mesos.volume_paths or host.mesos.reserved_paths)
     agent_hosts = [host for host in map(cluster.host, with_volumes) if host.has(Role.AGENT)]
     is_marathon_unhealthy = marathons is not None and not marathons.healthy
+    # `status.disasters` is not empty if ZooKeeper has lost its data or its quorum.
     if not agent_hosts or status.disasters or is_marathon_unhealthy:
         return OrphanedVolumes()
 
     with suppress(MesosctlError), closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        # `holdings` returns the tasks and volumes of each agent.
+        # `trash()` is the client for the agents' volumes, both live and destroyed. `holdings` lists them for each
+        # agent.
         volumes = [volume for agent in apis.trash().holdings(agent_hosts) for volume in agent.volumes]
         if orphan_ids := find_orphaned_volumes(apis, volumes):
             awaited = _find_awaited_ids(apis, volumes, status)
@@ -81,7 +87,8 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
 def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: ClusterStatus) -> set[str]:
     """Return the ids of the volumes that Marathon's instances expect to use."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` lists them, and is None until they exist.
+        # A "resident" is an instance with persistent volumes. Its `site` lists the volumes, and is None until they are
+        # created.
         sites = (resident.site for resident in Residents(apis.marathon).list())
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:

@@ -1,7 +1,7 @@
-"""Works out the SSH tunnels with which a browser can open the web UIs of Marathon and Mesos.
+"""Works out the SSH tunnels that a browser needs to open the web UIs of Marathon and Mesos.
 
-`mesosctl status` prints them for a cluster that this machine can reach only through SSH. This module does not open any
-tunnel itself.
+If this machine can reach the cluster only through SSH, `mesosctl status` prints the commands for these tunnels. This
+module does not open any tunnel itself.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.transport.route import Routes, Way
 FIRST_UNPRIVILEGED_PORT = 1024
 LAST_PORT = 65535
 PRIVILEGED_PORT_OFFSET = 8000
-"""What is added to a port that only root may listen on, so that 443 becomes 8443."""
+"""The number that is added to a privileged port to get a local port. For example, 443 becomes 8443."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,7 +36,7 @@ class ForwardedPage:
     """The local port on this machine."""
     scheme: str
     server: str
-    """The address and port at which the host `via` reaches the web UI."""
+    """The web UI's `ADDRESS:PORT`, as seen from the host `via`."""
 
     @property
     def forwarding(self) -> str:
@@ -52,8 +52,8 @@ class ForwardedPage:
 def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
     """Return a tunnel for each web UI that this machine cannot reach directly.
 
-    The tunnels lead to the leaders. Another master would redirect the browser to an address that it cannot reach, and
-    another Marathon would send no events.
+    The tunnels lead to the leaders. A master that does not lead would redirect the browser to an address outside the
+    tunnel. A Marathon that does not lead would send no events.
     """
     marathon = _get_leader(cluster, status.healths.get("marathon"))
     master = _get_leader(cluster, status.healths.get("masters"))
@@ -67,8 +67,8 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
         pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.find_way(marathon) is not Way.DIRECT:
-        # If the leading master's host also runs a Marathon, the firewall lets that host reach the leading Marathon. One
-        # SSH login then serves both tunnels.
+        # Prefer to go through the leading master's host, so that one SSH login serves both tunnels. That works only if
+        # the host also runs a Marathon, because only then does the firewall let it connect to the leading Marathon.
         via = master if master and master.has(Role.MARATHON) else marathon
         forward("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
     if master and routes.find_way(master) is not Way.DIRECT:
@@ -87,8 +87,8 @@ def _get_leader(cluster: Cluster, health: object) -> Host | None:
 def _choose_local_port(remote: int, *, taken: Container[int]) -> int:
     """Return a free local port for a tunnel, as close to the remote port as possible.
 
-    The port must not be in use by another program, such as `mesosctl dev`. Otherwise ssh would carry on without the
-    tunnel, and the browser would send the password to that program.
+    The port must not be in use by another program, such as `mesosctl dev`. Otherwise ssh would continue without the
+    tunnel, and the browser would send the cluster's password to that other program.
     """
     preferred = remote if remote >= FIRST_UNPRIVILEGED_PORT else remote + PRIVILEGED_PORT_OFFSET
     candidates = range(preferred, LAST_PORT + 1)

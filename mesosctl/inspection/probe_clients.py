@@ -1,8 +1,10 @@
 """Probes with which `mesosctl doctor` and `mesosctl verify` use a cluster as its clients do.
 
-The *names* probe resolves a DNS name and connects to a virtual IP (VIP), both as a plain command task would and as a
-container would. The *URL* probe requests each app's URL from a host of the ingress, the cluster's HTTP load balancer.
-Each probe consists of a function that builds a shell program for a host, and one that parses the program's output.
+The *names* probe resolves a DNS name and connects to a virtual IP (VIP). It does so for two kinds of clients: a task
+that runs directly on the host (`command`), and a `container`. The *URL* probe requests each app's URL from a host of
+the ingress, the cluster's HTTP load balancer.
+
+Each probe has two functions. One builds a shell program for a host, and the other parses that program's output.
 """
 
 from __future__ import annotations
@@ -30,9 +32,11 @@ class NameResult(StrEnum):
 
     PASSED = "passed"
     PASSED_WITHOUT_VIP = "passed-without-vip"
-    """The name resolved. No VIP was tried, because there is none or the host has a release of mesosctl before 0.4."""
+    """The name resolved. No VIP was tried, because the cluster has none or the host was set up by mesosctl before
+    0.4.
+    """
     NO_CONTAINER = "no-container"
-    """No container with a bridged network is running, so there was none to test from. This is not a failure."""
+    """Nothing was tested, because no container with a bridged network is running. This is not a failure."""
     NO_ROUTE = "no-route"
     NO_NAME = "no-name"
     NO_VIP = "no-vip"
@@ -77,15 +81,19 @@ class UrlProbe:
     url: str
     """The host name and the path."""
     fault: str
-    """Where the request failed: `connection`, `certificate`, `route`, `no-task` or `task`. It is "" on success."""
+    """Where the request failed, or "" on success.
+
+    The values are `connection` (to the ingress), `certificate`, `route` (the ingress does not send the URL to the app),
+    `no-task` (the app has no ready task) and `task` (the app's task does not answer).
+    """
     message: str
 
     @property
     def failure(self) -> str:
         """A description of the failure, or "" if there was none.
 
-        An app without a ready task does not count. It is either suspended on purpose, or is reported as a troubled app
-        elsewhere.
+        An app without a ready task does not count as a failure. Either the app is suspended on purpose, or `doctor`
+        already lists it as broken.
         """
         return "" if self.fault in ("", "no-task") else printable(f"{self.url} of {self.app}: {self.message}")
 
@@ -112,8 +120,8 @@ def read_names(host: str, printed: str) -> list[NameProbe]:
 def build_urls_program() -> str:
     """Return the shell program of the URL probe, which prints JSON.
 
-    It runs the ingress' own program with `--probe`. Before release 0.4, that program does not know the option, and
-    exits with status 2. An empty result is then printed.
+    The program runs the installed ingress controller with the option `--probe`. Controllers before release 0.4 do not
+    know that option, and exit with status 2. In that case the program prints an empty result.
     """
     return f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
 

@@ -1,7 +1,8 @@
 """Makes the network connections that the agent probes (`agent_probes.py`) need, over SSH.
 
 A probe launches a test task on an agent. This module logs in only to the masters and to Marathon's hosts. Requests to
-masters and agents are tunnelled through a master, and Marathon's hosts test whether they can connect to the test tasks.
+masters and agents are tunnelled through a master. The connections to the test tasks are tried from Marathon's hosts,
+because Marathon must be able to reach tasks for its health checks.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ knock() {{
 
 
 class SshRoute:
-    """The implementation of `agent_probes.ProbeRoute` that uses SSH."""
+    """Connects to masters and agents through SSH tunnels, and lets hosts test connections to each other."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._masters = {host.address: host for host in cluster.with_role(Role.MASTER)}
@@ -44,15 +45,20 @@ class SshRoute:
         self._forwarder = Forwarder(cluster)
         self._routes = Routes(cluster)
         self._via: Host | None = None
-        """The master that was dialled last, which is the leader once one is found."""
+        """The master that serves as the tunnel's entrance.
+
+        It is the master that was last passed to `dial`. The probe tries the masters in turn until it finds the leader,
+        so this ends up being the leader.
+        """
         self._direct = False
         """Whether tunnelling has failed, so that all further connections are made directly."""
 
     def dial(self, host: str, port: int) -> socket.socket:
         """Return a socket to a master or an agent, tunnelled through the master that was dialled last.
 
-        If the tunnel does not even reach that master itself, this and all later connections are made directly. The
-        exception is a loopback address of the master's host, which only a tunnel can reach.
+        If the tunnel cannot even connect to that master's own address, the master's sshd probably forbids forwarding.
+        This connection and all later ones are then made directly. That fallback is not used for a loopback address,
+        which would lead to this machine instead of the master's host.
         """
         if port == self._master_port and host in self._masters:
             self._via = self._masters[host]
@@ -68,14 +74,15 @@ class SshRoute:
         return dial_directly(host, port)
 
     def try_connections(self, source: Host, targets: Sequence[tuple[str, int]]) -> Mapping[tuple[str, int], str]:
-        """Connect from the host `source` to each address and port. Returns the targets that failed, with the reason."""
+        """Connect from the host `source` to each (address, port). Returns the reason for each target that failed."""
         # The attempts run in the background, with a `wait` after every `_AT_ONCE` of them.
         lines = [
             f"knock {sh(address)} {port} &\n" + ("" if number % _AT_ONCE else "wait\n")
             for number, (address, port) in enumerate(targets, 1)
         ]
 
-        # `tell KEY VALUE` prints a line that begins with the nonce, and `answer` collects those lines.
+        # The shell function `tell KEY VALUE` prints a line that begins with the random nonce. `answer` collects those
+        # lines, and ignores any other output.
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)
         program = assemble([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)

@@ -20,7 +20,10 @@ from mesosctl.support.text import without_unprintable
 
 Json = dict[str, Any]
 NAME = "mesosctl-probe"
-"""The framework's name, and the prefix of its task ids. mesosctl's own Mesos keeps no history of such tasks."""
+"""The framework's name, and the prefix of its task ids.
+
+mesosctl's own Mesos recognizes this name, and keeps the probes out of its history of finished tasks.
+"""
 NEEDS = {"cpus": 0.01, "mem": 32.0}
 """The resources of one task, besides a port."""
 OFFER_SECONDS = 5.0
@@ -45,7 +48,7 @@ class ProbeTask:
     failure: str = ""
     """Why the agent could not run the task."""
     skipped: str = ""
-    """Why the agent could not be tested, which is not its fault."""
+    """Why the agent could not be tested. This does not count against the agent."""
 
     @property
     def pending(self) -> bool:
@@ -53,11 +56,11 @@ class ProbeTask:
 
 
 def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor) -> None:
-    """Launch the tasks, which are given by agent id, and wait until each is running, has failed or is skipped.
+    """Launch the tasks, and wait until each is running, has failed or is skipped. `tasks` is keyed by agent id.
 
-    The results are stored in the tasks. A task that gets no suitable offer in time is skipped, and one that does not
-    start in time has failed. Calls to the master are made in `pool`. Raises MesosctlError if the framework itself
-    fails.
+    The results are stored in the tasks. A task is skipped if it gets no suitable offer in time. A task has failed if it
+    is launched and does not start in time. Calls to the master are made in `pool`. Raises MesosctlError if the
+    framework itself fails.
     """
     calls: list[Future[None]] = []
     began = time.monotonic()
@@ -80,14 +83,15 @@ def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: 
             for task in pending:
                 task.failure = f"the task was not running after {LAUNCH_SECONDS:g} s"
 
+    # Ask the master to send no more offers.
     pool.submit(framework.call, "SUPPRESS")
 
 
 def _handle_event(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
-    """Update the tasks from an event of the master, and yield the type and fields of each call that answers it.
+    """Update the tasks from an event of the master, and yield the type and fields of each call to send in reply.
 
-    An offer is accepted for its agent's task, or else declined. A status update is acknowledged, and may decide a
-    task's result.
+    An offer is accepted if its agent's task still has to be launched, and is declined otherwise. A status update is
+    acknowledged, and may decide a task's result.
     """
     unused_offers = []
     for offer in event.get("offers", {}).get("offers", ()):

@@ -26,17 +26,19 @@ _OLDER_LOGS = 9
 _LINE = r"^[0-9-]* [0-9:,]* I access: audit {"
 """The grep pattern of an audit line.
 
-It is anchored at the start, because other log messages quote text from clients and tasks, which could imitate one.
+It is anchored at the start of the line. Other log messages quote text from clients and tasks, and such text could
+imitate an audit line.
 """
 
 
 def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     """Return the last `count` logged requests of each service on each host, the oldest first.
 
-    With `login`, only the requests of the user with that name count. A host that cannot be reached is recorded in the
-    run's report.
+    If `login` is given, only the requests of that user count. `run` provides the SSH connections, and its report
+    records the hosts that cannot be reached.
     """
-    login_field = json.dumps({"login": login})[1:-1]  # without the braces
+    # The text `"login": "NAME"`, as it appears in a line.
+    login_field = json.dumps({"login": login})[1:-1]
     login_filter = f" | grep -aF {sh(login_field)}" if login else ""
     select_lines = f"grep -a {sh(_LINE)}{login_filter} | tail -n {count}"
 
@@ -46,8 +48,8 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
             if component.role in ROLES and host.has(component.role):
                 file = sh(component.log(run.cluster))
                 oldest_first = " ".join((*(f"{file}.{number}" for number in range(_OLDER_LOGS, 0, -1)), file))
-                # sed replaces the text before the JSON with `NONCE file` or `NONCE journal`. `ask` collects such lines
-                # by that second word.
+                # `ask` only collects lines of the form `MARKER KEY VALUE`, and the shell variable `$n` holds the
+                # marker. So sed replaces the text before the JSON with the marker and the key `file` or `journal`.
                 lines += [
                     f'cat {oldest_first} 2>/dev/null | {select_lines} | sed "s/^[^{{]*/$n file /"',
                     f"journalctl --quiet --no-pager --output=cat --unit={component.service}.service 2>/dev/null"
@@ -60,7 +62,8 @@ def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
 
     requests: list[dict[str, Any]] = []
     for name, answer in answers.items():
-        # A line may be in both the file and the journal. The union of two counters takes the larger count of each line.
+        # A line may be in both the file and the journal, and must then count once. The union of two counters does that,
+        # because it takes the larger count of each line.
         lines = Counter(answer.all("file")) | Counter(answer.all("journal"))
         requests += _parse_lines(name, lines.elements())
     return sorted(requests, key=lambda request: request["time"])

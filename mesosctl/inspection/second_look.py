@@ -1,8 +1,9 @@
 """Repeats suspicious measurements before `mesosctl check` or `doctor` blames a host's clock or firewall.
 
-The facts of all hosts are gathered at the same time, with a long shell program. A slow answer then looks like a wrong
-clock, and a server that is just restarting looks like a blocked port. The second measurements here are more reliable,
-because their programs are short and run on SSH connections that are already open.
+The first measurements are part of the hosts' "facts", which are gathered on all hosts at once with a long shell
+program. A slow answer then looks like a wrong clock, and a server that is just restarting looks like a blocked port.
+The second measurements are more reliable, because their programs are short and run on SSH connections that are already
+open.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from mesosctl.tasks.ports import list_outgoing_connections
 _Target = tuple[Host, int]
 """A host, and one of its ports."""
 
+# In these shell commands, `tell KEY VALUE` sends a value back to mesosctl.
 _READ_CLOCK = 'tell clock "$(date +%s.%N)"\n'
 _LIST_LISTENERS = 'ss -Hltnp | while read -r _ _ _ _local _ _process; do tell listener "$_local $_process"; done\n'
 
@@ -42,7 +44,8 @@ def confirm_findings(run: Run) -> None:
 def _read_clocks_again(run: Run) -> None:
     """Read each host's clock again, and keep the new reading if it is more precise.
 
-    All hosts are asked, because clocks are judged against their median, which any slow answer makes imprecise.
+    All hosts are asked, not only the suspicious ones. Each clock is compared with the median of all clocks, and any
+    slow answer makes that median imprecise.
     """
 
     def read_clock(host: Host) -> None:
@@ -55,12 +58,15 @@ def _read_clocks_again(run: Run) -> None:
 
 
 def _find_doubtful_targets(cluster: Cluster, host: Host, all_facts: Mapping[str, Facts]) -> Iterator[_Target]:
-    """Yield the ports of other hosts that `host` could not connect to, and for which a firewall would be blamed."""
+    """Yield the ports of other hosts that `host` could not connect to, where that failure would be blamed on a
+    firewall.
+    """
     facts = all_facts[host.name]
     for other, port in list_outgoing_connections(cluster, host):
         if other.name not in all_facts:
             continue
-        # `port_probes` has the outcome of the host's first attempt. `silent` means that it timed out.
+        # `port_probes` has the outcome of the host's first attempt. A refusal is only suspicious if a program listens
+        # on that port. `silent` means that the attempt timed out.
         match facts.port_probes.get((other.address, port.number)):
             case "refused" if listens_for_others(all_facts[other.name], port.number):
                 yield other, port.number
@@ -106,7 +112,7 @@ def _forget_refusals_of_restarted_servers(run: Run, targets: Mapping[str, Sequen
     run.on_hosts(FACTS_STAGE, [host for host in run.alive if host.name in refusing], list_listeners, shown=False)
 
     for name, other, port in refusals:
-        # Without `ss`, the processes are unknown, and the refusal stands.
+        # If `ss` is not installed, the PIDs are unknown, and the refusal is kept.
         pids_before = _find_listening_pids(run.facts[other.name].listeners, port)
         pids_now = _find_listening_pids(listeners_now.get(other.name, ()), port)
         has_restarted = bool(pids_before) and pids_before.isdisjoint(pids_now)

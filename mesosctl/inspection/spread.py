@@ -1,6 +1,6 @@
-"""Finds apps whose instances all run on one host, although another host would suit them.
+"""Finds apps whose instances all run on one host, although some of them could run on another host.
 
-If that host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
+If the one host fails, the whole app is down. `mesosctl doctor` shows this as a warning.
 """
 
 from __future__ import annotations
@@ -62,9 +62,9 @@ def check_single_host_apps(apps: Iterable[AppState], agents: Sequence[Agent]) ->
 
 
 def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[str]:
-    """Return the other hosts on which one of an app's instances could run, if all its instances share a host.
+    """If all instances of an app share a host, return the other hosts that could take one of the instances.
 
-    The result is empty during a deployment, which is still placing the instances.
+    Otherwise the result is empty. It is also empty during a deployment, which is still placing the instances.
     """
     if len(app.active) < 2 or app.deployments or len({instance.host for instance in app.active}) > 1:
         return []
@@ -72,6 +72,7 @@ def _find_other_suitable_hosts(app: AppState, agents: Sequence[Agent]) -> list[s
     if current_agent is None:
         return []
 
+    # Marathon keeps an app within one region, unless the app has a constraint on the region.
     may_leave_region = any(rule.fieldName == "@region" for rule in requirements.read_constraints(app.spec))
     needs = requirements.sum_resources_with_volumes(app)
     with_room: list[Agent] = []

@@ -1,8 +1,10 @@
 """Searches the authorized_keys files of all accounts on the hosts for the cluster's SSH keys.
 
-mesosctl keeps two marked blocks in those files: one with the operators' keys, and one with the *nodes' key*, with which
-the masters log in to the other hosts. The search finds every key in these blocks, and revoked keys anywhere. The
-`mesosctl keys` commands use it.
+mesosctl keeps two marked blocks in those files. One block has the operators' keys. The other has the *nodes' key*,
+which the masters use to log in to the other hosts. The machine that runs mesosctl stores a key of each kind.
+
+The search finds every key in the two blocks, and also finds revoked keys outside them. The `mesosctl keys` commands use
+it.
 """
 
 from __future__ import annotations
@@ -29,7 +31,11 @@ _LIST_KEYS_SCRIPT = r"""{
 	printf '%s\n' "$settings" | sed -n '/ none$/d; s/^authorizedkeyscommand /command\t/p'
 } | sed "s/\t/ /; s/^/$n /"
 """
-"""Shell commands that print the keys, and sshd's AuthorizedKeysCommand. They need the functions of `accounts.sh`."""
+"""Shell commands that print the keys, and sshd's AuthorizedKeysCommand.
+
+`accounts.sh` defines `each_file`, `list_keys` and `$settings`. The last `sed` begins each line with `$n`, a random
+marker that sets the script's output apart from any other.
+"""
 
 
 class Section(StrEnum):
@@ -51,7 +57,7 @@ class KeyOccurrence:
     section: Section
     line: str
     is_accepted: bool
-    """False if sshd does not read the file for this account."""
+    """Whether the key works for a login. False if sshd does not read this file for this account."""
 
     @property
     def key(self) -> str:
@@ -63,6 +69,7 @@ class KeySearch:
     """The result of searching the hosts: the keys in mesosctl's blocks, and the revoked keys wherever they are."""
 
     places: list[KeyOccurrence] = field(default_factory=list)
+    """All occurrences of these keys."""
     unsearched: dict[str, list[str]] = field(default_factory=dict)
     """By host, the accounts whose files could not be read in time."""
     commands: dict[str, str] = field(default_factory=dict)
@@ -76,10 +83,10 @@ class ListedKey:
     """A key, with all its occurrences (`places`) on the hosts."""
 
     kind: str
-    """`operator` and `nodes` for this machine's keys, and `other` for the rest."""
+    """`operator` for this machine's operator key, `nodes` for its nodes' key, and `other` for any other key."""
     public: str
     file: Path | None = None
-    """The path of the private key, if it is this machine's."""
+    """The path of the private key, if this machine has it."""
     is_revoked: bool = False
     places: Sequence[KeyOccurrence] = ()
 
@@ -91,8 +98,9 @@ class KeyList:
 
 
 def list_keys(run: Run) -> KeyList:
-    """Return this machine's two keys, followed by all other keys that the search finds on the hosts."""
-    # Gather the hosts' facts, because other operators' revocations are stored only on the cluster's servers.
+    """Return this machine's operator key and nodes' key, followed by all other keys that the search finds."""
+    # Another operator may have revoked keys, and such revocations are stored only on the cluster's servers. So query
+    # the hosts, and update the cluster from their answers.
     run.gather()
     revoked = list_revoked_keys(resolve_cluster(run.cluster, run.facts, refresh_only=True))
     result = search_accounts(run, revoked)
@@ -103,7 +111,9 @@ def list_keys(run: Run) -> KeyList:
         places.setdefault(place.key, []).append(place)
 
     def make_listed_key(kind: str, public: str, file: Path | None = None) -> ListedKey:
-        """Return a key with its occurrences, and remove the key from `places`, so that it is listed only once."""
+        """Return a key with its occurrences. The key is removed from `occurrences_by_key`, so it is listed only
+        once.
+        """
         key = extract_key(public)
         return ListedKey(
             kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
@@ -154,7 +164,7 @@ def _make_printable(text: str) -> str:
 
 
 def _list_own_keys(cluster: Cluster) -> Iterator[tuple[str, str, Path]]:
-    """Yield the kind, the public key and the private key's path for each of this machine's two keys."""
+    """Yield the kind, the public key and the private key's path, for this machine's operator key and nodes' key."""
     state = ClusterState(cluster.state_dir)
     yield "operator", cluster.keys.operator_public, state.operator_key
     yield "nodes", cluster.keys.node_public, state.node_key

@@ -1,9 +1,9 @@
 """Gathers the status of a cluster, for `mesosctl status` and for other commands that need to know its health.
 
 Each host runs one shell program that queries systemd and all of the host's services. The *components* are ZooKeeper,
-the masters, the agents, Marathon and so on. Each has a *probe*, which contributes a part of that program, and parses
-its answer into a *standing*: the state of the component's service on that host. The probe then combines the standings
-of all hosts into the component's *health*.
+the masters, the agents, Marathon and so on. Each component has a `probe` object, which does three things. It supplies a
+part of the shell program (`ask`). It parses one host's answer into a *standing*, the state of the service on that host
+(`read`). And it combines the standings of all hosts into the component's *health* (`judge`).
 
 The fields of `systemctl show` are described in systemctl(1) and org.freedesktop.systemd1(5).
 """
@@ -53,16 +53,18 @@ class ClusterStatus:
     hosts: tuple[HostStatus, ...]
     """In the inventory's order."""
     healths: Mapping[str, Health | None] = field(default_factory=dict)
-    """The health of each component, by its key in the JSON document.
+    """The health of each component, under keys such as `masters`, `marathon` and `ensemble` (for ZooKeeper).
 
-    A value is None if the cluster does not have that component, or if not all of its hosts were asked.
+    A value is None if the cluster does not have that component, or if some hosts of the component were not asked.
     """
     out_of_date: Problem | None = None
     """Set if the inventory or the secrets on this machine are out of date."""
     disasters: tuple[Problem, ...] = ()
-    """ZooKeeper's lost data or lost quorum. This is empty unless `with_disasters` has looked for them."""
+    """Problems saying that ZooKeeper has lost its data or its quorum. Empty until `with_disasters` has looked for
+    them.
+    """
     unlisted: tuple[Problem, ...] = ()
-    """A problem for each registered agent, and for a leading master, that the inventory does not list."""
+    """The registered agents and the leading master that the inventory does not list, with a problem for each."""
 
     @property
     def green(self) -> bool:
@@ -79,7 +81,8 @@ class ClusterStatus:
     def is_working(self) -> bool:
         """Whether all services and components are healthy, and no disk is full. The state of apps does not count.
 
-        A healthy service runs, is enabled, is in its quorum or registered, and could start again.
+        A healthy service runs, is enabled, and is part of its quorum or registered with the master. Nothing may prevent
+        it from starting again after a restart.
         """
         return (
             not self.disasters
@@ -102,7 +105,7 @@ class ClusterStatus:
 
     @property
     def blocked_jobs(self) -> tuple[BlockedJob, ...]:
-        """The jobs that miss their runs, because the previous run is on an unreachable agent."""
+        """The scheduled jobs that cannot start, because their previous run is still active on an unreachable agent."""
         marathons = self.healths.get("marathon")
         return marathons.blocked_jobs if isinstance(marathons, MarathonHealth) else ()
 
@@ -113,7 +116,9 @@ class ClusterStatus:
 
     @property
     def trouble(self) -> bool:
-        """Whether any component reports that something is wrong. Right after a start, that often passes by itself."""
+        """Whether any component reports that something is wrong. Right after a start, such trouble often ends by
+        itself.
+        """
         return any(health and health.describe(frozenset()).trouble for health in self.healths.values())
 
     def to_document(self) -> dict[str, Any]:
@@ -133,7 +138,10 @@ class ClusterStatus:
 
 
 def is_host_working(host: HostStatus) -> bool:
-    """Whether each service of a host does its work and could start again, and no certificate has expired."""
+    """Whether all services of a host work and could be restarted, and no certificate has expired.
+
+    A service cannot be restarted if the Python interpreter that it needs has been replaced.
+    """
     return (
         not host.failure
         and all(service.state == "active" and service.enabled for service in host.services)
@@ -144,9 +152,9 @@ def is_host_working(host: HostStatus) -> bool:
 
 
 def _cannot_run_some_apps(host: HostStatus) -> bool:
-    """Whether the host's agent cannot provide some volume or resource (`set_aside`), or its Docker engine is stopped.
+    """Whether the host's agent has set aside an unusable volume or resource, or its Docker engine is stopped.
 
-    Such a host still counts as working in `is_host_working`, so that it can be patched.
+    `is_host_working` ignores these faults, so that they do not keep `mesosctl patch` from updating the host.
     """
     agent = host.standings.get(Role.AGENT)
     return isinstance(agent, AgentState) and (bool(agent.set_aside) or agent.docker_stopped)
@@ -174,13 +182,14 @@ def _make_host_document(host: HostStatus) -> dict[str, Any]:
 def gather_status(run: Run) -> ClusterStatus:
     """Query the hosts of a run, with one round trip each, and return the cluster's status.
 
-    A host that cannot be reached gets a status that has only its failure.
+    If a host cannot be reached, its status only records that failure.
     """
     cluster = run.cluster
 
     def build_program(host: Host) -> str:
         host_components = components.list_components(host)
-        # `release` and `former_release` are the links to the installed Mesos, and to the one from before an upgrade.
+        # `release` is the link to the installed Mesos. `former_release` is the link to the Mesos from before an
+        # upgrade.
         variables = {
             "services": " ".join(f"{component.service} {component.log(cluster)}" for component in host_components),
             "release": CURRENT,
@@ -205,6 +214,7 @@ def gather_status(run: Run) -> ClusterStatus:
         else HostStatus(host=host.name, failure=run.report.hosts[host.name].failure)
         for host in run.hosts
     )
+    # Remember when the certificates expire, for a warning at the end of the command.
     for host in hosts:
         certificate_ends.record_expiries(host.host, host.certificates)
 
@@ -219,10 +229,11 @@ def gather_status(run: Run) -> ClusterStatus:
 
 
 def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
-    """Return the status with `disasters` filled in: whether ZooKeeper has lost its data or its quorum.
+    """Return the status with `disasters` filled in, which says whether ZooKeeper has lost its data or its quorum.
 
-    That needs the hosts' full facts, which take time to gather. So nothing is done if the cluster works and no
-    framework is disconnected.
+    That check needs the hosts' full facts, which take time to gather. So it is skipped if the cluster works and no
+    framework is disconnected. A disconnected framework is suspicious, because a Marathon that has lost its state leaves
+    its old framework behind.
     """
     standings = (standing for host in status.hosts for standing in host.standings.values())
     has_disconnected_frameworks = any(
@@ -238,7 +249,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
 
 
 def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStatus:
-    """Call `fetch_status` until waiting can no longer improve the status of a cluster that has just started.
+    """Poll `fetch_status` after a start of the cluster, until the status is good or waiting would not improve it.
 
     Returns the last status. Waiting helps in two cases. A new Marathon leader subscribes to the master a moment after
     it starts. And overloaded masters may hold another election, after which the agents have to register again.
@@ -293,14 +304,14 @@ def _find_host_problems(
 ) -> Iterator[Problem]:
     """Yield the problems that a host's answer shows. The caller fills in the host's name.
 
-    These are full disks, a replaced Python, each component's own problems, a stopped Docker, and services that are
-    suspended or keep exiting.
+    The problems are full disks, a replaced Python interpreter, whatever each component reports, a stopped Docker
+    engine, and services that are suspended or keep exiting.
     """
     yield from disks.find_full_disks(host_status.disks)
 
     if python := answer.first("python_replaced"):
         yield interpreter.describe_replaced_python(python)
-        # The runtime's Python no longer works, which is why the services exit. The other problems would be symptoms.
+        # Mesos needs that Python interpreter, so its services exit. Any other problems would only be symptoms.
         return
 
     for component in COMPONENTS:
@@ -318,11 +329,13 @@ def _find_host_problems(
         yield Problem("stopped", (), message, fix, title="service is suspended")
 
     roles = {component.service: component.role for component in COMPONENTS}
+    # The script prints the services that keep exiting under the key `exits`, and their last log lines under
+    # `complaint`.
     error_lines = answer.pairs("complaint")
     for service in answer.all("exits"):
         standing = host_status.standings.get(roles[service])
         if standing and standing.state.works:
-            # It exited a moment ago, but has been restarted and works now.
+            # The service exited a moment ago, but has been restarted and works now.
             continue
         yield _explain_exiting_service(
             host_status.host, service, [mask(line) for name, line in error_lines if name == service]
@@ -342,6 +355,7 @@ def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Pro
     if any("Incompatible agent info" in line for line in log):
         fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
         return replace(problem, title="agent refuses its configuration", fix=fix)
+    # `doctor` hides this problem if its own check `ports` has found the program that occupies the port.
     if any("address already in use" in line.lower() for line in log):
         return replace(problem, symptom_of="ports")
     return problem

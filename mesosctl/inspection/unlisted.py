@@ -1,7 +1,7 @@
 """Finds a leading master or registered agents that are part of the cluster, but are not in the inventory.
 
-`mesosctl status` and `doctor` report them, because the inventory is then out of date, or a host was deleted from it
-without `mesosctl remove`.
+`mesosctl status` and `doctor` report these hosts. Either the inventory is out of date, or someone has deleted a host
+from it without running `mesosctl remove`.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from mesosctl.tasks.mesos.master import unpack_agents
 
 
 def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
-    """Yield a problem for each such host. `answers` has each host's output of the status program, by host name."""
+    """Yield a problem for each unlisted host.
+
+    `answers` has the values that each host printed for `mesosctl status`, by host name.
+    """
     listed_names = {alias for host in cluster.hosts for alias in host.aliases}
     listed_names.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
     listed_names.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
@@ -39,10 +42,10 @@ def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Ite
 
 
 def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
-    """Return the problem for an unlisted host that is known by `aliases`. `what` says which role it plays.
+    """Return the problem for an unlisted host. `aliases` are its names and addresses, and `role` describes what it is.
 
-    The cluster's servers keep a record of its members, of which this machine has a cached copy. If that record has the
-    host, its name from there is used.
+    The cluster's servers keep a record of all member hosts, and this machine has a cached copy of that record. If the
+    record lists the host, the message uses the recorded name.
     """
     record = read_cached(ClusterState(cluster.state_dir))
     members = record.members if record else ()

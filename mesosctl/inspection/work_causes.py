@@ -1,11 +1,11 @@
-"""Finds the causes for `mesosctl doctor` that show in the cluster's work, and not in the state of its services.
+"""Finds the problems for `mesosctl doctor` that only show when the cluster tries to run apps.
 
-A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from Marathon's diagnoses of
-troubled apps, and from the test tasks that are launched on the agents (the *probes*). A diagnosis has a field `cause`
-too, which is only Marathon's short code for the reason. An app that is in trouble through its own fault is not a cause:
-`doctor` only lists it, and the cluster stays healthy.
+A *cause* is a problem that makes the cluster count as unhealthy. Most causes here come from two sources. One is the
+test tasks that `doctor` launches on the agents (the *probes*). The other is `status.troubled_apps`, Marathon's
+diagnoses of the apps that do not work. Such a diagnosis has an unrelated field `app.cause`, which is Marathon's short
+code for the reason, such as "resources".
 
-An app is *held* while a command of mesosctl, such as a restore, keeps it stopped.
+An app that is broken through its own fault is not a cause. `doctor` only lists the app, and the cluster stays healthy.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ from mesosctl.tasks.ports import list_outgoing_connections
 JOB_BLOCKED = "job-blocked"
 
 _LACK_OF_AGENTS_REASONS = ("resources", "ports", "constraint", "no-offers")
-"""The reasons for an app to wait that one more agent might remove."""
+"""The reasons why an app waits, if one more agent might end the wait."""
 _OWN_FAULTS = (
     "port-closed",
     *("constraint", "resources", "ports", "role", "gpus-reserved", "secret", "set-aside"),
     *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
     *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),
 )
-"""The reasons for an app to wait or be unreachable that lie in its own definition.
+"""The reasons that lie in an app's own definition, for an app that waits or cannot be reached.
 
 All other reasons are the cluster's fault.
 """
@@ -83,8 +83,9 @@ def find_stopped_docker_engines(
 ) -> Iterator[Problem]:
     """Yield a cause for agents that accept Docker tasks while their engine is stopped.
 
-    The probes do not notice that, because their tasks use no image. An engine that mesosctl does not manage may be
-    stopped on purpose, so it counts only once an app fails or waits because of it.
+    The probes do not notice a stopped engine, because their tasks use no image. If mesosctl does not manage Docker
+    (`docker.source: none`), the engine may be stopped on purpose. It is then only reported once an app fails or waits
+    because of it.
     """
     failing = {host for app in status.troubled if app.cause in ("launch", "docker") for host in app.hosts}
     hosts = []
@@ -107,8 +108,9 @@ def find_stopped_docker_engines(
 def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
     """Yield a cause for agents that the master cannot reach, but whose tasks Marathon still counts.
 
-    The hosts in `explained` already have another cause, and are skipped.
+    The hosts in `explained_hosts` already have another cause, and are skipped.
     """
+    # `host.standings` has what each service on the host reports about itself, by role.
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
     if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
@@ -119,15 +121,17 @@ def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> It
 
 
 def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
-    """Yield causes for correctly defined apps that cannot run, one for each reason that Marathon gives.
+    """Yield causes for correctly defined apps that cannot run. Apps with the same reason share a cause.
 
-    This is for a cluster in which nothing else seems wrong. `crowded_out` has the ids of the apps that lack resources
-    only because other tasks are using them.
+    The caller uses this only if nothing else seems wrong with the cluster. `crowded_out` has the ids of the apps that
+    lack resources only because other tasks are using them.
     """
     by_reason: dict[str, list[Diagnosis]] = {}
     for app in status.troubled:
         if app.cause == "held" and status.held_apps is not None:
-            # `find_held_apps_and_jobs` reports apps that a restore keeps stopped. Any other hold ends by itself.
+            # "held" means that a mesosctl command keeps the app stopped. If that command is a restore,
+            # `find_held_apps_and_jobs` reports the app. Any other hold ends by itself. An older Marathon does not list
+            # the held apps (None), so its holds are reported below.
             continue
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
         is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
@@ -162,7 +166,10 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
 
 
 def find_held_apps_and_jobs(status: ClusterStatus) -> Iterator[Problem]:
-    """Yield causes for the apps and jobs that will not run again until somebody acts. `status` shows these too."""
+    """Yield causes for the apps that a restore keeps stopped, and for jobs that are blocked by an unreachable host.
+
+    They will not run again until somebody acts.
+    """
     if apps := status.held_apps:
         evidence = _join_first_lines([f"{app.id}: {app.message}" for app in apps])
         fix = "wait for the restore; if it was interrupted, run the same command again"
@@ -220,9 +227,10 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
 
 
 def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
-    """Whether a cause about blocked connections between hosts only repeats what the probes found about tasks' ports.
+    """Whether `cause` is about blocked connections between hosts, and only repeats what the probes have found.
 
-    The cause from the probes is the better one, because it points to the host whose firewall must be changed.
+    Both checks can notice a firewall that blocks the tasks' ports. The probes' cause is more useful, because it points
+    to the host whose firewall must be changed.
     """
     if cause.id != "node-ports":
         return False
@@ -231,8 +239,9 @@ def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts],
     for name in cause.hosts:
         for other, port in list_outgoing_connections(cluster, cluster.host(name)):
             outcome = facts[name].port_probes.get((other.address, port.number), "open")
-            # `port.last` is set only for a range, which here is the tasks' ports. Its first port is the one that was
-            # tried. Nothing has to listen there, so a refused connection is not a fault.
+            # `port.last` is set only for a range of ports, and the only such range is the tasks' ports. The connection
+            # test used the first port of the range. No task has to listen on that port, so a refused connection is not
+            # a fault.
             is_explained = bool(port.last) and (other.name in blocked or outcome == "refused")
             if outcome != "open" and not is_explained:
                 return False
@@ -249,7 +258,7 @@ def find_expiring_ca(cluster: Cluster, status: ClusterStatus) -> Iterator[Proble
 
 
 def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:
-    """Yield causes for the ingress' failed certificate orders. Failures with the same fix share a cause."""
+    """Yield causes for the ACME certificate orders that have failed. Failures with the same fix share a cause."""
     by_fix: dict[str, list[tuple[str, str]]] = {}
     for host in status.hosts:
         for problem in host.problems:
@@ -263,7 +272,7 @@ def find_failed_acme_orders(status: ClusterStatus) -> Iterator[Problem]:
 
 
 def find_set_aside_items(status: ClusterStatus) -> Iterator[Problem]:
-    """Return the problems about stored apps, volumes or other items that a server could not use, and has set aside."""
+    """Return the problems about stored data, such as an app or a volume, that a server has set aside as unusable."""
     return (problem for host in status.hosts for problem in host.problems if problem.id == set_aside.CAUSE)
 
 
