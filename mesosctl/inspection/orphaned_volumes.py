@@ -75,11 +75,11 @@ def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterS
         # agent.
         volumes = [volume for agent in apis.trash().holdings(agent_hosts) for volume in agent.volumes]
         if orphan_ids := find_orphaned_volumes(apis, volumes):
-            awaited = _find_awaited_ids(apis, volumes, status)
+            awaited_ids = _find_awaited_ids(apis, volumes, status)
             orphans = [volume for volume in volumes if volume.id in orphan_ids]
             return OrphanedVolumes(
-                awaited=[volume for volume in orphans if volume.id in awaited],
-                left_over=[volume for volume in orphans if volume.id not in awaited],
+                awaited=[volume for volume in orphans if volume.id in awaited_ids],
+                left_over=[volume for volume in orphans if volume.id not in awaited_ids],
             )
     return OrphanedVolumes()
 

@@ -59,12 +59,12 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
     master = _get_leader(cluster, status.healths.get("masters"))
     routes = Routes(cluster)
 
-    pages: list[ForwardedPage] = []
+    tunnels: list[ForwardedPage] = []
 
     def forward(title: str, url: str, via: Host) -> None:
         server = urlsplit(url)
-        port = _choose_local_port(server.port or 0, taken={page.port for page in pages})
-        pages.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
+        port = _choose_local_port(server.port or 0, taken={tunnel.port for tunnel in tunnels})
+        tunnels.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.find_way(marathon) is not Way.DIRECT:
         # Prefer to go through the leading master's host, so that one SSH login serves both tunnels. That works only if
@@ -73,7 +73,7 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
         forward("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
     if master and routes.find_way(master) is not Way.DIRECT:
         forward("Mesos", endpoints.build_service_url(cluster, master, Role.MASTER), master)
-    return pages
+    return tunnels
 
 
 def _get_leader(cluster: Cluster, health: object) -> Host | None:

@@ -106,9 +106,9 @@ def list_keys(run: Run) -> KeyList:
     result = search_accounts(run, revoked)
 
     revoked_keys = {extract_key(line) for line in revoked.splitlines()}
-    places: dict[str, list[KeyOccurrence]] = {}
-    for place in result.places:
-        places.setdefault(place.key, []).append(place)
+    occurrences_by_key: dict[str, list[KeyOccurrence]] = {}
+    for occurrence in result.places:
+        occurrences_by_key.setdefault(occurrence.key, []).append(occurrence)
 
     def make_listed_key(kind: str, public: str, file: Path | None = None) -> ListedKey:
         """Return a key with its occurrences. The key is removed from `occurrences_by_key`, so it is listed only
@@ -116,12 +116,15 @@ def list_keys(run: Run) -> KeyList:
         """
         key = extract_key(public)
         return ListedKey(
-            kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=places.pop(key, ())
+            kind=kind, public=public, file=file, is_revoked=key in revoked_keys, places=occurrences_by_key.pop(key, ())
         )
 
     own = [make_listed_key(kind, public, file) for kind, public, file in _list_own_keys(run.cluster)]
     # Iterate over a copy, because `make_listed_key` removes entries.
-    others = [make_listed_key("other", _strip_options(occurrences[0].line)) for occurrences in list(places.values())]
+    others = [
+        make_listed_key("other", _strip_options(occurrences[0].line))
+        for occurrences in list(occurrences_by_key.values())
+    ]
     return KeyList(keys=[*own, *others], search=result)
 
 

@@ -41,7 +41,7 @@ def find_problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Ite
                 yield _make_problem(cluster, aliases, "a registered agent")
 
 
-def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
+def _make_problem(cluster: Cluster, aliases: list[str], role: str) -> Problem:
     """Return the problem for an unlisted host. `aliases` are its names and addresses, and `role` describes what it is.
 
     The cluster's servers keep a record of all member hosts, and this machine has a cached copy of that record. If the
@@ -52,13 +52,13 @@ def _make_problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
     member_names = [member.name for member in members if member.name in aliases or member.address in aliases]
     name = member_names[0] if member_names else aliases[0]
 
-    way_out = (
+    removal_advice = (
         "To take the host out" if member_names else "To take the host out, list it, run `mesosctl bootstrap`, and then"
     )
     return Problem(
         "unlisted",
         (name,),
-        f"{name} is {what}, but the inventory does not list it",
-        f"if this inventory is out of date, get the current one. {way_out}: mesosctl remove {name}",
+        f"{name} is {role}, but the inventory does not list it",
+        f"if this inventory is out of date, get the current one. {removal_advice}: mesosctl remove {name}",
         title="missing from the inventory",
     )

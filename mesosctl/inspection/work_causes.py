@@ -105,7 +105,7 @@ def find_stopped_docker_engines(
         )
 
 
-def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
+def find_cut_off_agents(status: ClusterStatus, explained_hosts: Collection[str]) -> Iterator[Problem]:
     """Yield a cause for agents that the master cannot reach, but whose tasks Marathon still counts.
 
     The hosts in `explained_hosts` already have another cause, and are skipped.
@@ -113,7 +113,7 @@ def find_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> It
     # `host.standings` has what each service on the host reports about itself, by role.
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
-    if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
+    if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained_hosts):
         evidence = "it is not connected to the master, so its tasks can be neither seen nor stopped"
         yield Problem(
             "cut-off", hosts, evidence, _explain_reconnecting(hosts[0]), title="tasks on an agent that is cut off"
