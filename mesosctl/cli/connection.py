@@ -56,7 +56,7 @@ def open_host_session(
 
     The session reaches the cluster's APIs in the same way as `connection`.
 
-    `connection` has loaded the inventory without requiring its secrets. With `needs_ssh`, the inventory is loaded
+    `connection` may have loaded the inventory without its secrets. With `needs_ssh`, the inventory is loaded
     again, and the secrets for logging in to the hosts must be available. If `uses_proxy` is False, the command does not
     use the HTTP proxy, so the proxy's password need not be available.
 
