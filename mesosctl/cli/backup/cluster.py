@@ -1,19 +1,12 @@
 """The commands `mesosctl backup` and `mesosctl restore`, which save a cluster in one encrypted file and bring it back.
 
 This module only parses the options and prints the results. The work is done by *operations* in `operations/backup/` and
-`operations/recovery/`. An operation first returns a plan, and after the user has confirmed it, an outcome. The `View`
-classes here turn both into text, and into the *document* that `--output json` prints.
+`operations/recovery/`. An operation first returns a plan. After the user has confirmed the plan, the operation applies
+it and returns an outcome. The `View` classes here turn plan and outcome into text, and into the JSON of `--output`.
 
-Words used here:
-
-- `archive` is the contents of a backup file, and `data` the part of it that comes from ZooKeeper. The module `trees`
-  reads that part.
-- To *fill* a persistent volume is to write its saved data into it.
-- An agent's *trash* keeps the old contents of a replaced volume for a while.
-- The *bundled runtime* is mesosctl's own implementation of Mesos and Marathon. An `Arrival` describes what changes if
-  its backup is restored into another kind of Mesos.
-
-`list_some(names, "in all")` shortens a long list to the form `a, b, c … (120 in all)`.
+In this module, `archive` is the contents of a backup file. `archive.data` is the part that was copied from ZooKeeper,
+and the module `trees` reads apps, jobs and settings from that part. To *fill* a persistent volume is to write the
+backup's data into it.
 """
 
 from __future__ import annotations
@@ -78,7 +71,7 @@ ACCEPTABLE_LOSSES = (
     "gained-rights",
     "split-data",
 )
-"""The ids that `restore --accept` takes. Each names a kind of loss that would otherwise make the command refuse."""
+"""The ids that `restore --accept` takes. Each id names a kind of loss that makes the command refuse by default."""
 ALL_SELECTED_APPS = "*"
 """The value that `--replace-volume` has if it is given without an app. It stands for every app selected by `--app`."""
 ADVICE_AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
@@ -128,7 +121,7 @@ def backup(
     # Check the target file first, so that a mistake shows before any host is contacted.
     replaces_file = saving.check_target(file)
 
-    # Learn what other operators' machines have changed, so that the saved keys and settings are current.
+    # Fetch what was changed from other operators' machines, so that the saved keys and settings are current.
     session.catch_up()
     data = saving.fetch_cluster_data(session.context, dry_run=dry_run)
     archive, local_lines = saving.collect(inventory, session.cluster, data)
@@ -168,15 +161,16 @@ class SaveVolumesView(SaveView[BackupPlan]):
     def document(self, plan: BackupPlan | None, outcome: BackupWritten | None) -> Fields:
         """Return the JSON document.
 
-        A partial backup ends with an error, and so has no outcome. Its file exists nevertheless, and must be described.
+        A partial backup ends with an error, so `outcome` is None. The backup file was written nevertheless, and the
+        document must describe it.
         """
         return super().document(plan, outcome or self.operation.written)
 
 
 def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
-    """Yield a line for each volume that will or will not be saved, and one about the apps that will be stopped.
+    """Yield a line for each volume that will or will not be saved, and a line about the apps that will be stopped.
 
-    The lines follow the heading "FILE will contain", which is why some begin with "not".
+    The lines continue the heading "FILE will contain", which is why some begin with "not".
     """
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
@@ -186,15 +180,21 @@ def _describe_volume_plan(plan: BackupPlan) -> Iterator[str]:
     yield from _describe_omitted_volumes(plan.contents, explained=[instance.app for instance in plan.contents.unsaved])
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
+    # `plan.interrupted` lists the apps that the backup will stop. `list_some` shortens a long list to the form `a, b, c
+    # … (120 in all)`.
     if plan.interrupted:
         pause_length = describe_pause_length(plan.copies_locally)
         yield f"{list_some(plan.interrupted, 'in all')}: each instance will be stopped {pause_length}"
 
 
 def _describe_omitted_volumes(archive: Contents, explained: Sequence[str] = ()) -> Iterator[str]:
-    """Yield a line about the volumes whose data the backup lacks, except those of the apps in `explained`."""
-    # Only the bundled runtime's Marathon has the znode `REGISTRY`. If another Marathon has stored the apps, their
-    # volumes cannot be listed.
+    """Yield a line about the volumes that the backup leaves out.
+
+    `explained` lists apps that the line should skip, because the caller has already printed why their volumes are
+    missing.
+    """
+    # mesosctl ships its own Marathon, and only that Marathon writes the znode `REGISTRY`. If another Marathon has
+    # stored the apps, their volumes cannot be listed, so print a general warning.
     if archive.data and trees.REGISTRY not in archive.data.marathon and trees.list_app_versions(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in find_omitted_volumes(archive)}.difference(explained)):
@@ -265,7 +265,7 @@ def restore(
     """
     if ALL_SELECTED_APPS in replaced and not apps:
         raise UsageError("--replace-volume needs an app", fix="add --app ID, or name one: --replace-volume APP")
-    # An unset variable in a script must not select all apps.
+    # A script may pass an unset variable, as in --app "$APP". That must not select all apps.
     if not all(name.strip() for name in apps):
         raise UsageError("--app is empty", fix="give the id of an app, pod or group; / selects all")
 
@@ -282,7 +282,7 @@ def restore(
     saved_volumes = None
     if archive.volumes:
         streams = sealed.Streams(file, file_passphrase, len(archive.volumes))  # the encrypted data of each volume
-        # Marathon keeps an instance stopped, with this reason, until its volumes have been filled.
+        # Marathon keeps each instance stopped until its volumes have been filled, and shows this text as the reason.
         hold_reason = instances.format_hold_reason(archive.made)
         saved_volumes = SavedData(archive.volumes, streams, hold_reason, meter=show_transfer_progress)
 
@@ -334,16 +334,20 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         archive, replaced = self.archive, self.replaced
         if plan.resumed:
             echo("This will continue a restore that was interrupted.")
-        # An earlier restore has already done everything except filling the volumes.
+
+        # If an interrupted restore has already done everything except filling the volumes, list only the volumes.
         if plan.only_fills:
             lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
+            # `plan.migration` is set if the backup comes from mesosctl's own implementation of Mesos, and this cluster
+            # runs another, such as Apache's. `plan.migration.data` is then the backup's data, adapted to this cluster.
             data = plan.arrival.data if plan.arrival else self.data
             lines = [
                 *_describe_cluster_data(data),
                 *_describe_volume_fates(archive.volumes, plan, replaced),
                 *_describe_restore_plan(data, plan),
             ]
+
         show_list(f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", lines)
 
     def show_outcome(self, plan: RestorePlan, outcome: Restored) -> None:
@@ -352,12 +356,14 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         echo(f"Restored {apps}{volumes}. Next: mesosctl app list, mesosctl verify")
 
     def document(self, plan: RestorePlan | None, outcome: Restored | None) -> Fields:
-        """Return the JSON document: the backup's contents, and what the restore changes or loses if there is a plan."""
+        """Return the JSON document: the backup's contents and, if there is a plan, what the restore changes or
+        loses.
+        """
         fields = contents_document(self.file, self.archive) | {"tasks": dict(trees.count_running_tasks(self.data))}
 
         if plan:
-            # Both the plan and the outcome list the empty and the filled volumes. The outcome's lists are the final
-            # ones.
+            # The plan predicts which volumes will be empty or filled, and the outcome tells which really are. Prefer
+            # the outcome.
             latest, arrival = outcome or plan, plan.arrival
             fields |= {
                 **build_losses_document(plan.losses),
@@ -397,9 +403,10 @@ def _describe_cluster_data(data: Data) -> Iterator[str]:
 
 
 def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
-    """Return what will happen to an app's current data when a saved volume replaces it, as the end of a sentence.
+    """Return the end of a sentence that says what happens to an app's current data when a saved volume replaces it.
 
-    `TOO_FULL_FOR_TRASH` says that the data may be deleted at once, because the disk has no room for a trash.
+    Normally the agent keeps the old data for a while in its *trash*. If the disk has no room for that, the data may be
+    deleted at once (`TOO_FULL_FOR_TRASH`). An agent without a trash moves the old data to another folder ("set aside").
     """
     if not plan.has_trash:
         return "will be set aside"
@@ -409,7 +416,9 @@ def _describe_replaced_data(volume: SavedVolume, plan: RestorePlan) -> str:
 
 
 def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: Sequence[str]) -> Iterator[str]:
-    """Yield a line for each saved volume that says whether it will be used, and what happens to existing data."""
+    """Yield a line for each saved volume. It says whether the volume will be used, and what happens to existing
+    data.
+    """
     for volume in volumes:
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
@@ -422,17 +431,19 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
         warning = ", which was read while its task ran," if volume.is_live else ""
         yield f"{_describe_volume(volume)}{warning} {fate}"
 
-    # Agents without a trash set the old contents of a replaced volume aside.
+    # An agent without a trash moves the old contents of a replaced volume to another folder. `plan.previous` lists
+    # those folders.
     for host, path in plan.previous:
         yield f"the current data on {host} will be kept in {printable(path)}"
+    # Warn about old volumes in the trash that may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.cost.endangered)
 
 
 def _describe_arrival(arrival: Arrival) -> Iterator[str]:
     """Yield the lines about restoring into another kind of Mesos, such as Apache's.
 
-    Lost features and gained rights are not listed here. The user has to accept them with `--accept`, and the operation
-    itself prints everything that was accepted in that way.
+    Lost features and gained rights are not listed here. The user has to accept those with `--accept`, and the operation
+    itself prints everything that the user has accepted.
     """
     if arrival.suspended:
         yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
@@ -445,7 +456,8 @@ def _describe_arrival(arrival: Arrival) -> Iterator[str]:
 
 def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     """Yield the lines that say what a full restore will do to the cluster's present data, tasks and services."""
-    # `plan.others` has the znodes of other programs that the cluster lacks. Only those are restored.
+    # The backup also has the znodes of other programs. They are restored only if the cluster lacks them, and
+    # `plan.others` lists the missing ones.
     if kept := [name for name in trees.list_other_trees(data) if name not in plan.others]:
         yield f"of these, {list_some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:

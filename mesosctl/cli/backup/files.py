@@ -34,7 +34,7 @@ MIN_PASSPHRASE_LENGTH = 8
 
 
 def file_options(function: Function) -> Function:
-    """Add FILE, --passphrase, --dry-run and --yes to a command. It gets `file`, `passphrase`, `dry_run` and `yes`."""
+    """Add FILE, --passphrase, --dry-run and --yes. The command gets `file`, `passphrase`, `dry_run` and `yes`."""
     file = click.argument("file", type=click.Path(dir_okay=False, path_type=Path))
     passphrase = click.option(
         "--passphrase",
@@ -48,7 +48,8 @@ def file_options(function: Function) -> Function:
 def read_new_passphrase(reference: str | None) -> Secret:
     """Return the passphrase for a new file. Raise UsageError if it is too short.
 
-    `reference` is the value of `--passphrase`, such as `env:NAME`. Without one, the user is asked twice.
+    `reference` is the value of `--passphrase`, such as `env:NAME`. If `reference` is None, the user types the
+    passphrase twice.
     """
     passphrase = _read_passphrase(reference, twice=True)
     if len(passphrase.reveal()) < MIN_PASSPHRASE_LENGTH:
@@ -59,8 +60,10 @@ def read_new_passphrase(reference: str | None) -> Secret:
 def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     """Decrypt a backup file, and return its contents and its passphrase. `reference` is the value of `--passphrase`.
 
-    Print a note if the backup is partial. Also print one if an older backup that this file replaced was kept next to
-    it. Raise RefusedError if the file cannot be opened, and UsageError if no passphrase can be obtained.
+    A note is printed if the backup is partial. Another note is printed if the file has replaced an older backup, and
+    that backup was kept under another name.
+
+    Raise RefusedError if the file cannot be opened, and UsageError if no passphrase can be obtained.
     """
     encrypted = sealed.read(file)
     passphrase = _read_passphrase(reference, twice=False)
@@ -74,7 +77,7 @@ def open_backup(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 
 
 def contents_document(file: Path, archive: Contents) -> Fields:
-    """Return the JSON fields that list what a backup holds. They have only names, and none of the saved values."""
+    """Return the JSON fields that list what a backup holds. The fields contain only names, and no saved values."""
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
     listing: dict[str, object] = {
         "cluster": archive.cluster,
@@ -84,7 +87,8 @@ def contents_document(file: Path, archive: Contents) -> Fields:
         "state": [*archive.state],
     }
 
-    # Only a backup has the cluster's data from ZooKeeper, which `trees` reads. A file from `state export` does not.
+    # `archive.data` is the cluster's data from ZooKeeper, and the module `trees` reads it. A file from `backup` has
+    # that data, but a file from `state export` does not.
     if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import find_omitted_volumes
@@ -117,11 +121,11 @@ def saved_volume_document(volume: SavedVolume) -> dict[str, object]:
 
 @dataclass
 class SaveView(View[S, BackupWritten]):
-    """Prints the plan and the outcome of writing a backup file. `next_step` is the advice that follows on success."""
+    """Prints the plan and the outcome of writing a backup file. `next_step` is the advice to print after a success."""
 
     file: Path
     held: Callable[[S], Iterable[str]]
-    """Returns the lines that describe what the file will hold."""
+    """A function that takes the plan, and returns the lines that describe what the file will contain."""
     next_step: str
 
     def show_plan(self, plan: S, *, dry_run: bool) -> None:
@@ -135,13 +139,15 @@ class SaveView(View[S, BackupWritten]):
         echo(f"Wrote {self.file} ({format_size(outcome.size)}). {self.next_step}")
 
     def document(self, plan: S | None, outcome: BackupWritten | None) -> Fields:
-        """Return the JSON fields for the file. Those of a backup include the `pauses` for which instances were
-        stopped.
+        """Return the JSON fields that describe the file.
+
+        For `backup`, they include `pauses`: the times for which instances were stopped while their volumes were copied.
         """
         if not plan:
             return {}
 
-        # If the backup had to end early, the outcome has less than was planned.
+        # Describe the outcome's contents if there is an outcome. A backup that had to end early contains less than was
+        # planned.
         fields: Fields = {
             **contents_document(self.file, (outcome or plan).contents),
             "replaces": plan.replaces,

@@ -1,16 +1,16 @@
 """The output of `mesosctl restore --app`, which restores single apps from a backup into a running cluster.
 
-The operation in `operations/recovery/apps/` makes a plan, and this module turns it into text and into the JSON
-document. The plan has an `AppPlan` for each app, with these parts:
+The operation in `operations/recovery/apps/` makes a plan, and this module turns the plan into text and JSON. The plan
+has an `AppPlan` for each app, with these parts:
 
-    saved        the app as it is in the backup; `saved.instances` are the instances whose volumes were saved
-    comeback     set if the app is missing, and will be created again
-    obstacle     why it will come back scaled to 0, if it will
-    refill       set if its volumes will be filled with the backup's data
-    loss         set if it has lost a volume since the backup, and keeps the empty replacement
-    unavailable  its instances whose volumes no agent reports; an instance's `site` is where its volumes are
+    saved        The app as it is in the backup. `saved.instances` are the instances whose volumes were saved.
+    comeback     Set if the app is missing from the cluster, and will be created again.
+    obstacle     Set if that app cannot run, and will be created with 0 instances. It tells why.
+    refill       Set if the backup's data will be written into the app's volumes.
+    loss         Set if the app has lost a volume since the backup, and will keep the empty replacement.
+    unavailable  The instances whose volumes no agent reports. An instance's `site` tells where its volumes were.
 
-An agent's *trash* keeps destroyed volumes for a while. A volume in the trash has an id there, its `entry`.
+An agent keeps destroyed volumes for a while in its *trash*. `volume.entry` is a volume's id in the trash.
 """
 
 from __future__ import annotations
@@ -79,8 +79,9 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             f"From {self.file}, made on {archive.when} by {archive.by}, into {self.cluster.name}:", _describe_plan(plan)
         )
 
-        # Show the probable mistakes that Marathon has found as warnings, except `SPLIT_DATA`. The user has to accept
-        # that one with --accept, and the operation itself prints whatever was accepted.
+        # `plan.verdict` has the probable mistakes that Marathon has found in the app definitions. Show them as
+        # warnings, except `SPLIT_DATA`. The user has to accept `SPLIT_DATA` with --accept, and the operation itself
+        # prints whatever the user has accepted.
         mistake_codes = {mistake.code for mistake in plan.verdict.mistakes}
         show_warnings(plan.verdict, mistake_codes - {Code.SPLIT_DATA})
 
@@ -110,7 +111,7 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
         if not plan:
             return fields
 
-        # `plan.arrival` is set only if the backup is restored into another kind of Mesos.
+        # `plan.migration` is set only if the backup is restored into another kind of Mesos, such as Apache's.
         return fields | {
             "apps": list(map(_app_document, plan.apps)),
             "secrets": [{"name": secret.name, "state": secret.state} for secret in plan.secrets],
@@ -152,7 +153,7 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
             advice = f". {_advise_on_mismatched_secret(secret.name)}" if secret.name in plan.mismatched_secrets else ""
             yield click.style(f"the secret {secret.name} {_SECRET_FATES[secret.state]}{advice}", fg=colour)
 
-    # The endangered entries of the trash may be deleted to make room for the restored data.
+    # `plan.endangered` lists volumes in the trash that may be deleted to make room for the restored data.
     yield from map(format_endangered_entry, plan.endangered)
     for volume in plan.newer:
         next_step = _advise_on_newer_volume(volume, plan)
@@ -171,7 +172,8 @@ def _advise_on_newer_volume(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
     """Return advice on how to retrieve the data of a volume that may be newer than the backup."""
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
-    # `volume restore` works only for a trash entry, and only if its app will have a volume on the same disk.
+    # `volume restore` works only for a volume in the trash, and cannot move data to another disk. `is_within_reach`
+    # tells whether the app will have a volume on the same disk.
     if volume.entry and plan.is_within_reach(volume):
         return f"to get them: mesosctl volume restore {volume.entry}"
     name = volume.entry or f"'{printable(volume.id)}'"
@@ -210,8 +212,11 @@ def _describe_existing_app(app: AppPlan) -> Iterator[str]:
 
 
 def _describe_refill(app: AppPlan, refill: RefillPlan) -> Iterator[str]:
-    """Yield the lines about filling an app's volumes: where each saved one goes, and which instances are affected."""
-    # For each saved volume, the existing volume whose data it replaces. An app that is created again has none.
+    """Yield the lines about filling an app's volumes: where each saved volume goes, and which instances are
+    affected.
+    """
+    # Map each saved volume to the existing volume that it will overwrite. An app that is created again has no existing
+    # volumes.
     existing = {} if app.comeback else {item.saved: item.volume for item in refill.replacements}
 
     for site in (instance.site for instance in refill.lost if instance.site):
@@ -242,7 +247,7 @@ def _describe_saved_volume(volume: SavedVolume) -> str:
 
 
 def _describe_previous_data(previous: PreviousData) -> str:
-    """Return the line that says where a volume's current data will go when the backup's data replaces it."""
+    """Return the line that says where a volume's current data will be kept once the backup's data has replaced it."""
     if previous.place:
         fate = f"will be set aside in {printable(previous.place)}"
     else:
@@ -251,7 +256,7 @@ def _describe_previous_data(previous: PreviousData) -> str:
 
 
 def _suggest_next_step(app: AppPlan) -> str:
-    """Return what the user has to do to get a restored app running, or "" if nothing."""
+    """Return what the user has to do to get a restored app running, or "" if the user need not do anything."""
     id = app.saved.id
     scale = f"mesosctl app scale {id} {app.saved.spec.instances}"
     if app.obstacle is Obstacle.NO_DATA:
@@ -259,8 +264,8 @@ def _suggest_next_step(app: AppPlan) -> str:
     if app.obstacle is Obstacle.OTHER_MESOS:
         return f"{id} is scaled to 0. Next: apply a corrected definition"
 
-    # `app.instances` is the number of instances after the restore. The app is idle if it had some in the backup, and
-    # has none now.
+    # `app.instances` is the number of instances after the restore, and `app.saved.spec.instances` is the number in the
+    # backup.
     is_idle = not app.instances and app.saved.spec.instances
     return f"{id} is scaled to 0. Next: {scale}" if app.refill and is_idle else ""
 

@@ -83,7 +83,7 @@ def import_(
 
 @dataclass
 class StateImportView(View[StateImportPlan, StateImported]):
-    """Prints the plan and the outcome of `state import`. `inventory` is the path to which the inventory is written."""
+    """Prints the plan and the outcome of `state import`. `inventory` is the path for the imported inventory file."""
 
     file: Path
     archive: Contents
@@ -94,10 +94,10 @@ class StateImportView(View[StateImportPlan, StateImported]):
         return f"{self.file}, made on {self.archive.when} by {self.archive.by}"
 
     def show_plan(self, plan: StateImportPlan, *, dry_run: bool) -> None:
-        """List the files that will be written, after warnings about those in the export that will not be imported.
+        """Print which of the export's files will be skipped, and then list the files that will be written.
 
-        Personal SSH keys are `withheld`. Local files that differ from the export's but must not be overwritten are
-        `kept`.
+        Two kinds of files are skipped. `plan.withheld` lists personal SSH keys. `plan.kept` lists files that exist on
+        this machine with other content, and must not be overwritten.
         """
         for name in plan.withheld:
             echo(
@@ -120,7 +120,8 @@ class StateImportView(View[StateImportPlan, StateImported]):
         missing = ", ".join(map(str, outcome.missing))
         first_step = f"copy {missing}, which the inventory names, to this machine; then " if missing else ""
         echo(f"Wrote {plural(len(plan.files), 'file')}. Next: {first_step}mesosctl plan {self.inventory}")
-        # The import has written the exporter's SSH key, with which mesosctl logs in to the hosts.
+        # mesosctl needs an SSH key to log in to the hosts. Tell the user if this machine now uses the key of the person
+        # who made the export.
         if plan.takes_operator_key:
             push = f"mesosctl keys push {self.inventory}"
             echo(f"This machine logs in with the SSH key of {self.archive.by}. To get its own: {push}")

@@ -1,7 +1,9 @@
 """The command `mesosctl alert test`, which sends a test alert and reports whether each receiver has accepted it.
 
-With `--output json` it prints {"cluster": name, "ok": bool, "deliveries": [AlertDelivery], "failures": {HOST:
-HostFailure}}, where a class name stands for the fields of that class.
+With `--output json`, the command prints the following. `AlertDelivery` and `HostFailure` stand for objects with the
+fields of those classes.
+
+    {"cluster": name, "ok": bool, "deliveries": [AlertDelivery], "failures": {HOST: HostFailure}}
 """
 
 from __future__ import annotations

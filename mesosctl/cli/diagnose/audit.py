@@ -1,8 +1,12 @@
 """The command `mesosctl audit`, which shows who ran what on a cluster, when, with which result, and what it changed.
 
-It lists two kinds of entries. A *run* is a mesosctl command that can change hosts. Runs are recorded in the audit log
-of the machine that starts them, and on the hosts. A *request* is a call to the API of a master, an agent or Marathon
-that changed something or was refused. Requests are read from the logs on the hosts.
+The command lists two kinds of entries. A *run* is one execution of a mesosctl command that can change hosts. Each run
+is recorded in the audit log of the machine that starts it, and also on the hosts. By default only this machine's runs
+are listed. With `--all`, the hosts are asked for everybody's runs.
+
+A *request* is a call to the API of a master, an agent or Marathon. Only requests that changed something or were refused
+are logged, and they are read from the logs on the hosts. By default, requests are listed only if the cluster is secured
+and the output is a table.
 """
 
 from __future__ import annotations
@@ -29,7 +33,7 @@ from mesosctl.tasks.mesos import logins
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 
 Entry = dict[str, Any]
-"""The record of a run, or of a request to an API. Only that of a run has the key `run`."""
+"""The record of a run, or of a request to an API. A run's record has the key `run`, and a request's record does not."""
 
 
 @click.command()
@@ -74,7 +78,8 @@ def audit(
     needs_requests = bool(requests or login)
     is_table = options.output == "text" and not run_id
     shows_requests_by_default = requests is None and is_table
-    # Only a secured cluster with user accounts (`logins.are_used`) shows its requests by default.
+    # `logins.are_used` tells whether the cluster is secured and has user accounts. Only then are requests shown by
+    # default.
     if needs_requests or (shows_requests_by_default and logins.are_used(cluster)):
         logged_requests, is_complete = _fetch_requests(inventory, options, last, login, required=needs_requests)
         entries = sort_by_time(logged_requests if login else [*entries, *logged_requests])
@@ -94,7 +99,7 @@ def audit(
 
 
 def _check_options(run_id: str | None, login: str | None, requests: bool | None) -> None:
-    """Raise UsageError if one option asks for requests and another rules them out."""
+    """Raise UsageError if one option asks for requests and another option excludes requests."""
     asks_for_requests = login or requests
     excludes_requests = run_id or requests is False
     if asks_for_requests and excludes_requests:
@@ -102,7 +107,10 @@ def _check_options(run_id: str | None, login: str | None, requests: bool | None)
 
 
 def _add_runs_from_hosts(local_entries: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
-    """Merge this machine's runs with those that the hosts have recorded. The exit code shows whether a host failed."""
+    """Merge this machine's runs with the runs that the hosts have recorded.
+
+    Return the merged entries, and an exit code that shows whether any host could not be asked.
+    """
     with session.run("audit") as run:
         entries = merge_runs(local_entries, read_host_logs(run))
     code = choose_exit_code(run.report)
@@ -127,7 +135,7 @@ def _fetch_requests(
 ) -> tuple[list[Entry], bool]:
     """Return the requests that the hosts have logged, and whether all hosts have answered.
 
-    If the hosts cannot be asked at all, raise the error if `required`, and otherwise only print a warning.
+    If the hosts cannot be asked at all, the error is raised if `required` is set. Otherwise only a warning is printed.
     """
     try:
         with Session(inventory, options, uses_proxy=False).run("audit") as run:
@@ -150,7 +158,9 @@ def _report_failed_hosts(report: Report, consequence: str = "") -> None:
 
 
 def _show_run(record: Entry) -> None:
-    """Print all fields of one run, and then each file, package or service that it changed, with the hosts."""
+    """Print all fields of one run. Then print each file, package or service that the run changed, and on which
+    hosts.
+    """
     for key, value in record.items():
         if key != "changes":
             echo(f"{key + ':':<14}{_format_value(value)}")
@@ -175,7 +185,7 @@ def _run_row(record: Entry) -> tuple[str, ...]:
 
 
 def _request_row(request: Entry) -> tuple[str, ...]:
-    """Return a request's cells for `COLUMNS`. Those that apply only to runs are empty."""
+    """Return a request's cells for `COLUMNS`. The columns that apply only to runs are left empty."""
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
     return (_format_to_minute(request["time"]), "", who, action, request["result"], "", "", "")

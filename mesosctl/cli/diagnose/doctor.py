@@ -4,8 +4,8 @@
 operator has to fix, and an *effect* is its consequence for the cluster. A *probe* is a test: a short-lived task on an
 agent, or a request to an app's URL, DNS name or virtual IP address (VIP).
 
-With `--output json` the command prints the following, where a class name stands for the fields of that class, and
-`cause` for those of `as_cause`:
+With `--output json`, the command prints the following. A class name stands for an object with the fields of that class.
+`cause` stands for the object that the function `as_cause` returns.
 
     {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [diagnosis],
      "probes": [AgentProbe], "clients": ClientWays, "old_proxy_tasks": [OutdatedTask], "warnings": [cause],
@@ -94,13 +94,13 @@ def _show_examination(cluster: Cluster, result: Examination) -> None:
 
 
 def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
-    """Yield the lines below the causes: their effects, other observations, the probes' results, and the verdict."""
+    """Yield the lines below the causes: their effects, other observations, the probes' results, and the conclusion."""
     yield from describe_effects(result.status)
     yield from _overload_lines(result)
     yield from format_troubled_apps(result.status)
     yield from _old_proxy_lines(result.old_proxy_tasks)
 
-    # Mention certificates that expire soon, unless a cause about a certificate or the CA has been shown already.
+    # Mention certificates that expire soon, unless a cause already reports a certificate or the certificate authority.
     if not any(cause.id in ("certificate", "authority") for cause in result.causes):
         yield from format_expiry_notices(cluster, result.status)
     if hosts := list_drained_agents(result.status):
@@ -124,8 +124,8 @@ def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
 def format_verdict(result: Examination) -> str:
     """Return the conclusion for the last line of the output.
 
-    An app that fails through its own fault does not change the exit code, but the conclusion then mentions it instead
-    of just saying `healthy`.
+    The cluster counts as healthy even if an app fails through its own fault. In that case the conclusion mentions the
+    failing apps, instead of just saying `healthy`.
     """
     if not result.healthy:
         return f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
@@ -147,7 +147,7 @@ def _overload_lines(result: Examination) -> Iterator[str]:
 
 
 def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
-    """Yield the lines about tasks that were started with proxy settings that have changed since."""
+    """Yield the lines about tasks that still run with outdated proxy settings."""
     if not tasks:
         return
     yield click.style("Tasks that still have an old proxy or login:", fg="yellow")
@@ -157,9 +157,9 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
 
 
 def _describe_client_probes(ways: ClientWays) -> Iterator[str]:
-    """Yield a line about the URLs, and a line about the DNS names and VIPs, that the probes have reached.
+    """Yield up to two lines about successful probes: one for URLs, and one for DNS names and VIPs.
 
-    `ways` has the results of probing each way in which a client can reach an app.
+    `probes` has the results of trying to reach apps as a client would.
     """
     if served := [probe for probe in ways.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}

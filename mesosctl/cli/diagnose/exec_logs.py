@@ -6,12 +6,13 @@ With `--output json`, `exec` prints:
      "hosts": {HOST: {"status": number or null, "output": text,
                       "failure": null or {"cause": id, "message": text, "fix": text}}}}
 
-`logs` prints the following, or with --follow one of its entries on each line:
+`logs` prints:
 
     {"cluster": name, "service": name, "failures": {HOST: …},
      "entries": [{"time": seconds since 1970, "host": name, "text": text, "follows": bool}]}
 
-`follows` is true for a line that continues the previous one.
+An entry's `follows` is true if its line continues the previous line. It has nothing to do with `--follow`. With that
+option, `logs` prints only the entries, one on each line.
 """
 
 from __future__ import annotations
@@ -96,7 +97,7 @@ def _show_results(outcomes: Mapping[str, ExecResult], report: Report, *, outputs
     """Print the hosts' outputs if `outputs` is set, and then the hosts that failed, grouped by their error."""
     if outputs:
         _show_outputs(outcomes)
-    # A non-zero exit status is already shown in the heading of a host's output.
+    # Do not report a non-zero exit status again if the heading of the host's output has just shown it.
     _show_failures(report, omit_exit_status=outputs)
 
 
@@ -114,7 +115,7 @@ def _show_failures(report: Report, *, omit_exit_status: bool = False) -> None:
 
 
 def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
-    """Print each distinct output once, under a heading with its hosts and their exit status."""
+    """Print each distinct output once. Its heading lists the hosts that produced it, and their exit status."""
     groups: dict[tuple[int | None, tuple[str, ...]], list[str]] = {}
     for name, outcome in outcomes.items():
         groups.setdefault((outcome.status, tuple(outcome.lines)), []).append(name)
@@ -194,7 +195,7 @@ def _log_document(service: str, report: Report, entries: list[LogLine]) -> Field
 
 
 def _format_log_line(entry: LogLine) -> str:
-    """Return a log line with its local time. A line that continues the previous one is indented instead."""
+    """Return a log line, prefixed with its local time. A continuation line gets spaces instead of the time."""
     if entry.follows:
         return " " * _TIMESTAMP_WIDTH + entry.text
     moment = datetime.fromtimestamp(entry.time)

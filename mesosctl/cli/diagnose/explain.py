@@ -46,7 +46,7 @@ def explain(id: str | None) -> None:
 
 
 def _print_declaration(declaration: Declaration) -> None:
-    """Print the explanation of one problem. Markdown links in it are reduced to their text."""
+    """Print the explanation of one problem. Each Markdown link in the explanation is reduced to its text."""
     fields = {
         _MEANING_HEADINGS.get(declaration.kind, "Meaning"): declaration.meaning,
         "How it works": declaration.method,

@@ -1,8 +1,7 @@
 """The commands `mesosctl nodes` and `mesosctl tasks`, which list the agents and the tasks of a cluster as tables.
 
-Both compare the `RESOURCES` (CPUs, memory and disk) that are allocated to tasks with what is really in use. The data
-comes from `inspection/apps/overview.py`; this module formats it. If a table is too wide for the terminal, its rows
-continue on a second line, which begins with the column at the index `fold`.
+For CPUs, memory and disk (`RESOURCES`), both tables compare the amount that is allocated to tasks with the amount that
+is really in use. The data comes from `inspection/apps/overview.py`; this module formats it.
 
 Clusterd, which the help mentions, is a fork of Apache Mesos.
 """
@@ -60,6 +59,8 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
 def _show_nodes(listed: Sequence[AgentOverview]) -> None:
     if listed:
         heading = ("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED")
+        # If the table is too wide for the terminal, each row continues on a second line, which begins at the column
+        # `fold`.
         print_table([heading, *map(_node_row, listed)], fold=heading.index("CPUS"))
     else:
         echo("No agent is registered")
@@ -114,7 +115,7 @@ def _show_tasks(listing: TaskListing) -> None:
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
     """Return an agent's row: host, state, number of tasks, and for each resource its allocation and its real use."""
-    # `in_inventory` is None if there is no inventory to compare with.
+    # Mark an agent that the inventory does not list. `in_inventory` is None if there is no inventory to compare with.
     state = f"{node.state},unlisted" if node.in_inventory is False else node.state
     cells = [node.host, state, str(node.tasks)]
     for name in RESOURCES:
@@ -141,9 +142,10 @@ def _task_row(task: TaskOverview) -> tuple[str, ...]:
 
 
 def _format_fraction(resource: str, part: float | None, whole: float) -> str:
-    """Return `part/whole` in a common unit, such as `0.25/2` for CPUs, or `96/512M` and `1.5/16G` for megabytes.
+    """Return `part/whole` with one unit for both numbers.
 
-    If `part` is None, it is shown as `?`.
+    Examples are `0.25/2` for CPUs, and `96/512M` or `1.5/16G` for memory and disk, whose amounts are given in
+    megabytes. If `part` is None, it is shown as `?`.
     """
     # Choose the unit, with its size in megabytes (1 for CPUs) and the number of decimals to show.
     largest = max(whole, part or 0)

@@ -1,6 +1,7 @@
 """The command `mesosctl ssh`, which starts OpenSSH with the inventory's connection settings and trusted host keys.
 
-It uses the same ssh command line that mesosctl generates for Ansible, and replaces its own process with ssh.
+The command reuses the ssh command line that mesosctl generates for Ansible. The mesosctl process is then replaced with
+ssh.
 """
 
 from __future__ import annotations

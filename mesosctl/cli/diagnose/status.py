@@ -1,13 +1,13 @@
 """The command `mesosctl status`, which shows the state of each host's services, and whether the cluster is healthy.
 
-With `--output json` it prints the following, where a class name stands for the fields of that class in
-`mesosctl.tasks`:
+With `--output json`, the command prints the following. A class name stands for an object with the fields of that class
+in `mesosctl.tasks`.
 
     {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null, "masters": Masters or null,
      "marathon": Marathons or null, "open_ports": [number], "out_of_date": null or {"id": …, "what": …, "fix": …}}
 
 `green` is true if the cluster is healthy. `open_ports` are the ports that accept changes without a password.
-`out_of_date` is set if the inventory or the secrets on this machine are older than the cluster's.
+`out_of_date` is set if this machine has an outdated copy of the cluster's inventory or secrets.
 """
 
 from __future__ import annotations
@@ -61,6 +61,7 @@ def _show(cluster: Cluster, status: ClusterStatus, *, watch: float | None) -> No
 
 
 def _document(cluster: Cluster, status: ClusterStatus) -> Fields:
-    # The open ports are derived from the inventory, so they are not listed if the inventory is known to be wrong.
+    # The open ports are derived from the inventory. `makes_status_misleading` tells whether the inventory is known to
+    # be wrong, and the ports are then not listed.
     open_ports = [] if makes_status_misleading(status.out_of_date) else status_table.list_unprotected_ports(cluster)
     return {"cluster": cluster.name, "green": status.green, **status.to_document(), "open_ports": open_ports}
