@@ -266,8 +266,8 @@ def _suggest_next_step(app: AppPlan) -> str:
 
     # `app.instances` is the number of instances after the restore, and `app.saved.spec.instances` is the number in the
     # backup.
-    is_idle = not app.instances and app.saved.spec.instances
-    return f"{id} is scaled to 0. Next: {scale}" if app.refill and is_idle else ""
+    needs_scaling_up = not app.instances and app.saved.spec.instances
+    return f"{id} is scaled to 0. Next: {scale}" if app.refill and needs_scaling_up else ""
 
 
 def _app_document(app: AppPlan) -> Fields:

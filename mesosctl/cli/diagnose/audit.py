@@ -111,10 +111,10 @@ def _add_runs_from_hosts(local_entries: list[Entry], session: Session) -> tuple[
 
     Return the merged entries, and an exit code that shows whether any host could not be asked.
     """
-    with session.run("audit") as run:
-        entries = merge_runs(local_entries, read_host_logs(run))
-    code = choose_exit_code(run.report)
-    _report_failed_hosts(run.report)
+    with session.run("audit") as host_query:
+        entries = merge_runs(local_entries, read_host_logs(host_query))
+    code = choose_exit_code(host_query.report)
+    _report_failed_hosts(host_query.report)
     return entries, code
 
 
@@ -138,18 +138,18 @@ def _fetch_requests(
     If the hosts cannot be asked at all, the error is raised if `required` is set. Otherwise only a warning is printed.
     """
     try:
-        with Session(inventory, options, uses_proxy=False).run("audit") as run:
-            requests = collect(run, count=count, login=login)
+        with Session(inventory, options, uses_proxy=False).run("audit") as host_query:
+            requests = collect(host_query, count=count, login=login)
     except MesosctlError as error:
         if required:
             raise
         echo(f"warning: requests are not shown: {error.what}", err=True)
         return [], False
 
-    if run.report.interrupted:
+    if host_query.report.interrupted:
         raise KeyboardInterrupt
-    _report_failed_hosts(run.report, "its requests are missing: ")
-    return requests, not run.report.failed
+    _report_failed_hosts(host_query.report, "its requests are missing: ")
+    return requests, not host_query.report.failed
 
 
 def _report_failed_hosts(report: Report, consequence: str = "") -> None:

@@ -156,15 +156,15 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
     yield f"  → restart the apps that use the proxy, as in: mesosctl app restart {tasks[0].app}"
 
 
-def _describe_client_probes(ways: ClientWays) -> Iterator[str]:
+def _describe_client_probes(probes: ClientWays) -> Iterator[str]:
     """Yield up to two lines about successful probes: one for URLs, and one for DNS names and VIPs.
 
     `probes` has the results of trying to reach apps as a client would.
     """
-    if served := [probe for probe in ways.urls if not probe.fault]:
+    if served := [probe for probe in probes.urls if not probe.fault]:
         urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
         yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"
-    if passed := [probe for probe in ways.names if probe.has_passed]:
+    if passed := [probe for probe in probes.names if probe.has_passed]:
         commands = sum(probe.client == "command" for probe in passed)
         containers = sum(probe.client == "container" for probe in passed)
         what = "a name and a VIP" if any(probe.result is NameResult.PASSED for probe in passed) else "a name"
