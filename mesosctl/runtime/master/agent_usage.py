@@ -1,7 +1,7 @@
 """Serves the Mesos master's `/page/agents/usage`, which reports the current resource usage of all agents.
 
 The master requests `/monitor/usage` from the agents in parallel and combines their answers, so that a client only needs
-to reach the master. Agents never get the caller's password, but a token that only allows reading.
+to reach the master. The caller's password is never forwarded. Each agent gets a token that only allows reading.
 """
 
 from __future__ import annotations
@@ -23,15 +23,16 @@ from mesosctl.runtime.tls import Client
 from mesosctl.runtime.tls_choice import TlsChoice
 
 _TIMEOUT_SECONDS = 5.0
-"""How long an agent may take to answer, including the second during which it measures."""
+"""How long an agent may take to answer. This includes one second that the agent spends measuring."""
 _MAX_PARALLEL_REQUESTS = 256
 _MAX_RESPONSE_BYTES = 2**22
 
 
 def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
-    """Return the route, whose response maps each agent's id to its usage, or to null if it did not answer.
+    """Return the route. Its response maps each agent's id to its usage, or to null if the agent did not answer.
 
-    In the query, `agent_id` selects agents, and `containers=false` asks only about their hosts.
+    The query parameter `agent_id` selects agents. `containers=false` asks only for the usage of each host as a whole,
+    and not for its containers.
     """
     request_slots = asyncio.Semaphore(_MAX_PARALLEL_REQUESTS)
 

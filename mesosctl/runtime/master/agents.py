@@ -1,26 +1,27 @@
 """Manages the Mesos master's agents: registers them, pings them, marks them unreachable and removes them.
 
-`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master, and its *pid*
-stands for its IP address and port. The *registry* is the master's durable storage, which the next leader reads after a
-failover. An *admission* is an accepted registration. A *departure* is a removal, or being marked unreachable.
+`core.Master` passes the agents' messages here. An agent's *stream* is its open connection to the master. Its *pid* is
+not a process id, but its address in the form `name@ip:port`. The *registry* is the master's durable storage, which the
+next leader reads after a failover. An *admission* is an accepted registration. A *departure* means that an agent is
+removed or marked unreachable.
 
 An agent that the master knows is in one of four collections of `State`:
 
     recovered      It is in the registry, but has not registered since this master began to lead.
-    agents         It is registered. While its stream is broken it keeps its tasks, but is not offered.
+    agents         It is registered. While its stream is broken, it keeps its tasks, but its resources are not offered.
     unreachable    It missed its pings, did not come back in time, or its host is silent. It may return with its tasks.
-    gone           An operator has given it up, and its id is refused.
+    gone           An operator has declared that it will never return, and its id is refused.
 
 Invariants:
 
-- An admission or a departure is in the registry before frameworks hear of it, so the next leader does not contradict
-  this one.
-- Anything can happen during that write: the stream may break, the agent may register again, or an operator may exclude
-  it. `_streams_being_admitted`, `_agents_being_admitted` and `_departing` track the writes under way, and `_admit`
-  checks again what may have changed.
+- An admission or a departure is written to the registry before frameworks are told. So the next leader never
+  contradicts what frameworks have heard.
+- The master keeps working during such a write. Meanwhile the stream may break, the agent may register again, or an
+  operator may mark the agent gone. `_streams_being_admitted`, `_agents_being_admitted` and `_departing` track the
+  writes in progress, and `_admit` repeats the checks whose result may have changed.
 - At most one registered agent has a given address and port.
-- An agent whose registration is refused stops all its tasks. So if the obstacle is temporary, the master only closes
-  the stream, and the agent tries again.
+- An agent stops all its tasks if its registration is refused. So for a temporary problem, the master only closes the
+  stream, and the agent tries again.
 """
 
 from __future__ import annotations
@@ -63,16 +64,17 @@ class Agents:
         self._reconciler = reconciler
         self._records = AgentRecords(state.registrar)
         self._removal_limiter = RateLimiter(state.clock, state.options.agent_removal_interval)
+        # `HostWatch` probes the agents' hosts, to notice a lost host sooner than missed pings would.
         self.hosts = HostWatch(state, self._on_host_lost, self._update_stored_record)
         self._agents_being_admitted: set[str] = set()
         """Agents whose admission is being written to the registry."""
         self._streams_being_admitted: set[str] = set()
-        """The ids of streams that are still open and whose agent's admission is being written to the registry."""
+        """The ids of the streams whose agent's admission is being written. A stream is removed when it breaks."""
         self._departing: set[str] = set()
         """Agents that are being removed or marked unreachable."""
 
     def recover(self) -> None:
-        """Read the agents from the registry: those to wait for, and unreachable ones."""
+        """Read the agents from the registry, and enter each as `recovered` or `unreachable`."""
         for agent, unreachable_since in self._records.recover():
             if agent.id in self._state.gone:
                 continue
@@ -86,7 +88,7 @@ class Agents:
     def start(self) -> None:
         """Start waiting for the recovered agents, now that this master leads.
 
-        They have `agent_reregister_timeout` to register again.
+        The agents have `agent_reregister_timeout` to register again.
         """
         self.hosts.start()
         expected = len(self._state.recovered)
@@ -96,10 +98,10 @@ class Agents:
             )
 
     def _give_up_recovered(self, expected: int) -> None:
-        """Mark as unreachable the agents that did not come back after a failover. If they are too many, stop the
-        master.
+        """Mark the agents that did not come back after a failover as unreachable.
 
-        `expected` is the number of agents that this master began to wait for.
+        If too many are missing, stop the master instead. `expected` is the number of agents that this master began to
+        wait for.
         """
         missing = [*self._state.recovered.values()]
         limit = self._state.options.recovery_agent_removal_limit
@@ -161,8 +163,9 @@ class Agents:
         self._streams_being_admitted.add(stream)
         self._agents_being_admitted.add(agent.id)
 
-        # A drained host may return as a new agent. These callbacks give the new agent the old one's deactivation. They
-        # run before the admission is written, so a failover in between cannot leave the new agent open to tasks.
+        # A drained host may return as a new agent, which must stay deactivated like the old agent. The `arriving`
+        # callbacks copy the deactivation. They run before the admission is written, so a failover in between cannot
+        # leave the new agent open to tasks.
         if not agent_id:
             for prepare in self._state.arriving:
                 prepare(agent)
@@ -178,7 +181,7 @@ class Agents:
     ) -> RegisteredAgent:
         """Build the master's record of a registering agent.
 
-        `agent_id` is empty at the first registration. `previous` is the record from an earlier one, if there is any.
+        `agent_id` is empty at the first registration. `previous` is the record from an earlier registration, or None.
         """
         assigned_id = agent_id or self._state.new_agent_id()
         agent = RegisteredAgent(
@@ -202,8 +205,11 @@ class Agents:
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         """Complete a registration, now that the agent's record is durable in the registry.
 
-        Replace any earlier registration, confirm the new one to the agent, reconcile its tasks, and begin to offer its
-        resources and to ping it. Nothing is admitted if the agent registered again or was excluded during the write.
+        Replace any earlier registration, send the agent a confirmation, and reconcile its tasks. Then begin to offer
+        its resources and to ping it.
+
+        The registration is dropped if, during the write, the agent has registered again or `_is_excluded` has become
+        true.
         """
         self._agents_being_admitted.discard(agent.id)
         is_stream_open = stream in self._streams_being_admitted
@@ -217,7 +223,8 @@ class Agents:
             return
 
         agent_at_same_address = self._state.agents_by_pid.get(agent.pid)
-        # Two agents cannot listen on one port, so the other one has exited. Its tasks need not wait for a ping timeout.
+        # Two agents cannot listen on one port, so the other agent has exited. Remove it now, so that its tasks need not
+        # wait for a ping timeout.
         if agent_at_same_address is not None and agent_at_same_address.id != agent.id:
             self.remove(agent_at_same_address, "a new agent registered at the same address", "registered")
 
@@ -250,15 +257,17 @@ class Agents:
             ),
         )
         if existing is not None:
-            # The last change of the agent's reservations may have been lost with the previous stream, so send them
-            # again.
+            # The last change of the agent's reservations may have been lost with the previous stream, so send the
+            # reservations again.
             self._state.send_to_agent(agent, agent_protocol.Checkpoint(agent.checkpointed))
         if agent.reregistered:
             self._send_agent_news(agent)
 
-        # Count the agent's tasks before the allocator gets the agent, or their resources would be offered again.
+        # Record the agent's tasks before adding the agent to the allocator. Otherwise the allocator would offer the
+        # resources that these tasks are using.
         self._reconciler.reconcile(agent, message, was_unreachable=was_unreachable)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
+        # `withheld` lists the disks and ports that the agent wants kept out of offers for now.
         self._state.allocator.withhold(agent.id, message.withheld)
         for callback in self._state.admitted:
             callback(agent)
@@ -267,18 +276,20 @@ class Agents:
         agent.missed_pings, agent.ponged = 0, True
         self._ping(agent)
 
-        # If the stream broke during the write, `on_disconnected` had no agent to deactivate yet, so call it again.
+        # If the stream broke during the write, `on_disconnected` found no agent to deactivate. Call it again now.
         if not is_stream_open:
             self.on_disconnected(stream)
 
     def _send_agent_news(self, agent: RegisteredAgent) -> None:
-        """Send the agent's current host name, zone and attributes to the frameworks that asked for such news."""
+        """Send the agent's current host name, zone and attributes to the frameworks that have asked for such
+        updates.
+        """
         for framework in self._state.frameworks.values():
             if agent_news.is_requested_by(framework.info):
                 self._state.send(framework, agent_news.make_news_event(agent.info))
 
     def _give_up_predecessors(self, agent: RegisteredAgent) -> None:
-        """After a failover, stop waiting for agents whose address a new one has taken."""
+        """After a failover, stop waiting for any recovered agent that has the same address as this new agent."""
         for predecessor in [other for other in self._state.recovered.values() if other.pid == agent.pid]:
             self._give_up_on_agent(predecessor)
 
@@ -298,9 +309,9 @@ class Agents:
         )
 
     def on_disconnected(self, stream: str) -> None:
-        """Stop offering an agent whose stream broke, until it reconnects.
+        """Stop offering the resources of an agent whose stream broke, until it reconnects.
 
-        A broken stream alone does not make the agent unreachable. Missed pings do.
+        The agent is not marked unreachable because of the broken stream, but only after it has missed its pings.
         """
         self._streams_being_admitted.discard(stream)
         agent = self._state.agents_by_stream.get(stream)
@@ -318,8 +329,8 @@ class Agents:
         self.hosts.on_heard(agent)
         if withheld != self._state.allocator.withheld(agent.id):
             self._state.allocator.withhold(agent.id, withheld)
-            # Rescind the offers even if the change only makes resources available again. A disk or a port is never
-            # offered by itself, so it must be combined with the resources that are on offer now.
+            # Rescind the offers even if the change only makes resources available again. The allocator never offers a
+            # disk or a port by itself. The CPUs and memory must be taken back, so that a new offer can have them all.
             self._rescind_offers(agent)
             self._offers.allocate_soon(agent.id)
 
@@ -334,7 +345,7 @@ class Agents:
         self._begin_departure(agent, partial(self._records.drop, agent.id), partial(self._finish_removal, agent, cause))
 
     def _finish_removal(self, agent: RegisteredAgent, cause: str, state: TaskState = TaskState.TASK_LOST) -> None:
-        """Report the tasks of a removed agent as `state`, and forget them and the agent."""
+        """Send the status `state` for each task of a removed agent, and forget the tasks and the agent."""
         log.warning("Removing agent %s with %d tasks: %s", agent, len(agent.tasks), cause)
         self._state.counters["slave_removals"] += 1
         for task in [*agent.tasks.values()]:
@@ -346,7 +357,7 @@ class Agents:
     def mark_gone(self, agent_id: str, since: float) -> None:
         """Remove an agent, registered or not, because an operator says that it and its tasks will not come back.
 
-        Its tasks, including those that were unreachable, are reported as TASK_GONE_BY_OPERATOR.
+        The agent's tasks, including unreachable tasks, are reported as TASK_GONE_BY_OPERATOR.
         """
         cause = "Agent has been marked gone"
         if agent := self._state.agents.get(agent_id):
@@ -399,7 +410,7 @@ class Agents:
 
     def _give_up_on_agent(self, agent: RegisteredAgent) -> None:
         """Mark an agent as unreachable because it did not register again after a failover."""
-        # It may have come back while its removal waited for the rate limit.
+        # The agent may have come back while its removal waited for the rate limit.
         if self._state.recovered.get(agent.id) is not agent or agent.id in self._departing:
             return
         since = self._state.clock.now()
@@ -416,13 +427,13 @@ class Agents:
         self._records.store(agent, since, on_stored)
 
     def forget(self, agent_id: str) -> None:
-        """Forget an unreachable agent, unless it is reregistering."""
-        # The deletion would follow the write of its admission, and leave a registered agent without a record.
+        """Forget an unreachable agent, unless it is registering again at this moment."""
+        # The deletion would be written after the admission, and would leave a registered agent without a record.
         if agent_id not in self._agents_being_admitted:
             self._records.drop(agent_id, lambda: self._state.unreachable.pop(agent_id, None))
 
     def _ping(self, agent: RegisteredAgent) -> None:
-        """Count the last ping as missed unless it was answered, and send the next."""
+        """Count the last ping as missed unless it was answered, and send the next ping."""
         if not agent.ponged:
             agent.missed_pings += 1
             # The removal is queued once. Pings continue while it waits, so that an answer can still cancel it.
@@ -436,7 +447,9 @@ class Agents:
         agent.ping = self._state.clock.after(self._state.options.agent_ping_timeout, lambda: self._ping(agent))
 
     def _on_host_lost(self, agent: RegisteredAgent) -> None:
-        """Queue an agent to be marked unreachable early, because `HostWatch` has found its host silent."""
+        """Queue an agent to be marked unreachable without waiting for missed pings, because its host does not
+        answer.
+        """
         if agent.id in self._state.recovered:
             self._removal_limiter.acquire(partial(self._give_up_on_agent, agent))
         else:
@@ -446,7 +459,7 @@ class Agents:
     def _update_stored_record(self, agent: RegisteredAgent) -> None:
         """Store the record of a registered agent again, unless its admission or departure is being written.
 
-        This write would otherwise overwrite the result of that one.
+        Storing it at such a moment would overwrite the new record with outdated values.
         """
         if agent.id not in self._departing and agent.id not in self._agents_being_admitted:
             self._records.store(agent, unreachable=None, done=lambda: None)
@@ -507,7 +520,7 @@ class Agents:
     def _report_task_lost(
         self, framework: Framework, task: MasterTask, state: TaskState, message: str, since: TimeInfo | None = None
     ) -> None:
-        """Tell a framework that it has lost a task along with its agent."""
+        """Tell a framework that one of its tasks was lost together with the task's agent."""
         if task.told_state in TERMINAL:
             # The framework already knows that the task has ended, even if it has not acknowledged that.
             return
@@ -552,9 +565,9 @@ class Agents:
 def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent) -> agent_protocol.Register:
     """Return the registration with the reservations and volumes that the master has on record for the agent.
 
-    The newest ones may not have reached the agent before its connection broke. If the agent has come back with too few
-    resources to hold them, its resources are enlarged, because a refusal would stop all its tasks. Raises
-    ResourcesError if the resources are invalid.
+    The master's list is used because the latest changes may not have reached the agent before its connection broke. The
+    agent may also have come back with too few resources to hold these reservations. Its resources are then enlarged,
+    because a refusal would stop all its tasks. Raises ResourcesError if the resources are invalid.
     """
     info = message.agent
     declared = Resources.from_messages(info.resources)

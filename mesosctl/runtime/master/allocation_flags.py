@@ -1,7 +1,7 @@
 """Parses the Mesos master's command-line flags that control how resources are shared among frameworks.
 
-`program.py` calls these functions when the master starts. The formats are those of Apache Mesos, and an invalid value
-raises ValueError.
+`program.py` calls these functions when the master starts. The flags have the same formats as in Apache Mesos. An
+invalid value raises ValueError.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ def parse_rate_limits(text: str | None) -> RateLimits | None:
 
 
 def parse_roles(text: str | None) -> frozenset[str] | None:
-    """Parse `--roles`, such as `a,b`, into the roles that frameworks may have. None allows any role."""
+    """Parse `--roles`, such as `a,b`, into the roles that frameworks may have.
+
+    Return None if the flag is not set, which allows any role.
+    """
     if text is None:
         return None
     names = frozenset(_split_at_commas(text))

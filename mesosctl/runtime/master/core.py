@@ -77,7 +77,7 @@ class Master:
         self.draining.recover()
         self._agents.recover()
         self.state.allocator.recover(len(self.state.recovered), self.state.quotas.values(), self.state.weights)
-        # Everything has been read, so replace the registrar's copy of the registry by an empty one, to free its memory.
+        # Every part has read its records. Free the memory of the registrar's copy by giving it an empty registry.
         self.state.registrar.recover({})
 
     def start(self) -> None:
@@ -89,7 +89,7 @@ class Master:
         self.inverse_offers.start()
 
     def on_persisted(self) -> None:
-        """Continue the work that waited for the last `Persist` action, whose changes are now durable."""
+        """Continue the work that was waiting for the last write to the registry, which is now durable."""
         self.state.registrar.on_persisted()
 
     # Schedulers.
@@ -115,7 +115,7 @@ class Master:
         return self._throttle.delay(info.principal if info else None)
 
     def find_caller(self, call: Call) -> FrameworkInfo | None:
-        """Return the info of the framework that makes a call, or None if it is unknown."""
+        """Return the info of the framework that makes a call, or None if the framework is unknown."""
         if call.subscribe:
             return call.subscribe.framework_info
         framework = self.state.frameworks.get(call.framework_id.value if call.framework_id else "")
@@ -152,7 +152,7 @@ class Master:
     # Operators.
 
     def commit(self, change: RegistryChange, done: Callable[[], None] = lambda: None) -> None:
-        """Write an operator's change to the registry, let it take effect once it is durable, then call `done`."""
+        """Write an operator's change to the registry. Once it is durable, let it take effect and call `done`."""
         commit(change, self.state.registrar, done)
 
     def set_whitelist(self, hostnames: Iterable[str] | None) -> None:

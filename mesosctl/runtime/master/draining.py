@@ -1,12 +1,13 @@
 """Deactivates, drains and reactivates agents, or marks them gone, when operators ask the Mesos master to.
 
-The resources of a deactivated agent are not offered. A draining agent is deactivated, and its tasks are also killed.
-Once the frameworks have acknowledged the end of these tasks, the agent is drained, and is marked gone if the operator
-asked for that. A gone agent never comes back. A *restriction* is the record that an agent is deactivated, draining or
-drained. Restrictions are stored in the registry, the master's durable storage.
+The resources of a deactivated agent are not offered. A *draining* agent is deactivated, and its tasks are also killed.
+Once the frameworks have acknowledged the end of these tasks, the agent is *drained*. If the operator asked for it, the
+agent is then marked *gone*, and can never come back. A *restriction* is the record that an agent is deactivated,
+draining or drained. Restrictions are stored in the registry, the master's durable storage.
 
-Operators drain a host in order to reboot it. It may then register as a new agent, for example because it has less
-memory. The new agent inherits the restriction of its *predecessor*, the old agent at the same address.
+Operators drain a host in order to reboot it. After the reboot, the host may register as a new agent, for example
+because it has less memory. The new agent inherits the restriction of its *predecessor*, the old agent at the same
+address.
 """
 
 from __future__ import annotations
@@ -46,8 +47,9 @@ GONE = RecordKind("gone", Gone)
 class Draining:
     """Keeps the restrictions of agents and enforces them.
 
-    The methods for operator calls only check the call. They return a `RegistryChange`, which the caller commits: its
-    records are written (a value of None deletes a record), and then its function is called.
+    The methods for operator calls change nothing themselves. They check the call and return a `RegistryChange`, which
+    consists of records and a function `take_effect`. The caller writes the records to the registry, and then calls
+    `take_effect`. A record with the value None is deleted.
     """
 
     def __init__(self, state: State, offers: Offers, agents: Agents) -> None:
@@ -56,10 +58,11 @@ class Draining:
         self._agents = agents
         self._restrictions: dict[str, Restriction] = {}
         self._finishing: set[str] = set()
-        """Agents that have finished draining, while that fact is being written to the registry."""
+        """The ids of the agents that have finished draining, until their new state is stored in the registry."""
         self._predecessors: dict[str, list[str]] = {}
-        """For each agent that is being admitted, the ids of the agents whose restriction it has inherited."""
-        # `Agents` calls the first when a new agent gets its id, and the second when any agent has been admitted.
+        """For each new agent that is still registering, the ids of the agents whose restriction it has inherited."""
+        # The `arriving` callbacks run when a new agent gets its id. The `admitted` callbacks run when any agent has
+        # completed its registration.
         state.arriving.append(self._inherit_restriction)
         state.admitted.append(self._apply_restriction)
 
@@ -85,7 +88,7 @@ class Draining:
         return self._make_restriction_change(agent_id, self._restrictions.get(agent_id, Restriction()))
 
     def reactivate(self, agent_id: str) -> RegistryChange:
-        """Return the change for REACTIVATE_AGENT, which lifts the restriction so that the agent is offered again.
+        """Return the change for REACTIVATE_AGENT, which lifts the restriction so that the agent gets tasks again.
 
         The restrictions of other agents at the same address are lifted too. Raises Refusal (400) if the agent has no
         restriction or is still draining.
@@ -184,7 +187,7 @@ class Draining:
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
     def _find_restricted_at_same_address(self, agent: RegisteredAgent) -> list[str]:
-        """Return the ids of the restricted agents that have the host name, address and port of this one."""
+        """Return the ids of the restricted agents that have the same host name, address and port as `agent`."""
         agent_ids: list[str] = []
         for agent_id in self._restrictions:
             other = self._agents.find_known(agent_id)
@@ -202,9 +205,9 @@ class Draining:
                 self._state.registrar.put(RESTRICTIONS, agent.id, restriction)
 
     def _apply_restriction(self, agent: RegisteredAgent) -> None:
-        """Enforce the restriction, if any, of an agent that has just registered or whose restriction has changed.
+        """Enforce an agent's restriction, if it has one: stop its offers and, if it is draining, kill its tasks.
 
-        Stop offering the agent and, if it is draining, kill its tasks.
+        This is called when the agent has just registered, or its restriction has changed.
         """
         # If the agent has inherited a restriction, it now has its own copy. Its predecessors' records can be deleted.
         for predecessor in self._predecessors.pop(agent.id, ()):

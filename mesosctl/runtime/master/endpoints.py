@@ -1,9 +1,11 @@
 """Builds the HTTP routes that the Mesos master serves to operators: JSON views, the operator API and the web UI.
 
-The routes for schedulers and agents are in `server.py`. A *view* is a function that turns the master's state into the
-JSON of a read-only endpoint such as `/state`. These endpoints predate the operator API, and answer every HTTP method as
-they answer GET. A `Permit` says what the requesting user may see. `Later` stands for a long list whose items are built
-only while the response is being encoded, so that other work can run in between.
+The routes for schedulers and agents are in `server.py`.
+
+A *view* is a function that turns the master's state into the JSON of a read-only endpoint such as `/state`. These
+endpoints are older than the operator API, and treat every HTTP method like GET. A view gets a `Permit`, which says what
+the requesting user may see. A view can return a long list as `Later(function, items)`. The function is then applied to
+the items only while the response is being encoded, in small batches, so that the master stays responsive.
 """
 
 from __future__ import annotations
@@ -70,6 +72,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
     async def metrics() -> dict[str, float]:
         extra_metrics = {
             "master/operator_event_stream_subscribers": float(len(subscribers)),
+            # As in Apache Mesos, the number of masters is derived from the quorum.
             "registrar/log/ensemble_size": 2.0 * int(flags.get("quorum", "1")) - 1,
         }
         return await collect_metrics(state) | system_metrics() | extra_metrics
@@ -80,7 +83,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
         metrics=metrics,
         subscribers=subscribers,
         log_level=LogLevel(state.clock),
-        # The second function returns the permission that is needed to read a path.
+        # The first function lists the files. The second returns the permission that is needed to read a file.
         files=Files(lambda: log_files, lambda path: ("access_mesos_logs", None)),
     )
 
@@ -114,7 +117,8 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
 def _answer_with_view(state: State, shared: SharedResponses, view: View, request: web.Request) -> object:
     """Answer a request with a view of the part of the state that the user may see.
 
-    Concurrent requests with the same view, viewer and query share the work of building the response.
+    Concurrent requests share one response if they have the same view and query, and their users may see the same
+    things. `permit.viewer` is equal for such users.
     """
     permit = permit_of(request)
     key = view, permit.viewer, tuple(sorted(request.query.items()))
@@ -127,13 +131,16 @@ def _answer_with_view(state: State, shared: SharedResponses, view: View, request
 
 
 async def _redirect_to_this_master(state: State, request: web.Request) -> web.StreamResponse:
-    """Answer `/redirect`, which points to the leader. Only the leader gets here: see `leadership.py`."""
+    """Answer `/redirect` with the address of the leading master, which is this master.
+
+    `leadership.py` intercepts the requests to a master that is not the leader.
+    """
     info = state.options.info
     return empty_response(307, {hdrs.LOCATION: f"//{format_host_and_port(info.hostname or '', info.port)}"})
 
 
 def _build_agents_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
-    """Return the JSON of `/slaves`: the registered agents, and those that are expected back after a failover."""
+    """Return the JSON of `/slaves`: the registered agents, and the agents that are expected back after a failover."""
     requested_id = query.get("slave_id")
     agents = [agent for agent in state.agents.values() if requested_id in (None, agent.id)]
     recovered = [
@@ -195,7 +202,7 @@ def _make_search_filter(state: State, text: str) -> Callable[[MasterTask], bool]
 
 
 def _read_query_number(query: Mapping[str, str], name: str, default: int) -> int:
-    """Return a numeric query parameter. Like Apache Mesos, use `default` if it is missing or not a number."""
+    """Return a numeric query parameter. As in Apache Mesos, a missing or invalid value gives `default`."""
     with suppress(ValueError):
         return parse_whole_number(query.get(name, ""))
     return default

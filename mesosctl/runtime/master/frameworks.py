@@ -2,8 +2,8 @@
 
 A framework, such as Marathon, is a scheduler together with its tasks. The scheduler receives events on a *stream*, a
 long-lived connection that appears here as an id. If the stream breaks, the framework and its tasks live on for the
-framework's failover timeout, during which a scheduler may subscribe again. A removed framework is kept in a history of
-*completed* ones. `core.Master` passes the schedulers' calls here.
+framework's failover timeout. During that time, a scheduler may subscribe again. A removed framework is kept in the list
+of *completed* frameworks. `core.Master` passes the schedulers' calls here.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Frameworks:
         existing = self._state.frameworks.get(info.id.value) if info.id else None
         if problem is None and info.id and info.id.value in self._state.completed:
             problem = "Framework has been removed"
-        # A framework that has no principal yet may gain one.
+        # A framework must keep its principal. But a framework without a principal may subscribe again with one.
         if problem is None and existing and existing.info.principal:
             problem = validate_same_principal(existing.info, info)
         if problem is None and existing is None:
@@ -88,8 +88,9 @@ class Frameworks:
         self._withdraw_offers(framework)
 
     def on_disconnected(self, stream: str) -> None:
-        """Stop the offers to a framework whose stream broke. Remove it unless it returns within its failover
-        timeout.
+        """Stop the offers to a framework whose stream broke.
+
+        The framework is removed unless a scheduler subscribes again within the failover timeout.
         """
         framework = next(
             (candidate for candidate in self._state.frameworks.values() if candidate.stream == stream), None
@@ -142,7 +143,7 @@ class Frameworks:
         self._state.changed(FrameworkRemoved(framework))
 
     def recover(self, info: FrameworkInfo) -> Framework:
-        """Add a framework that an agent reports and that this master does not know, for example after a failover.
+        """Add a framework that this master does not know, but that an agent has reported, as after a failover.
 
         The framework gets no offers until its scheduler subscribes again.
         """
@@ -154,7 +155,7 @@ class Frameworks:
         return framework
 
     def recover_completed(self, info: FrameworkInfo) -> None:
-        """Add a framework to the completed ones, because an agent reports that an earlier master removed it."""
+        """List a framework as completed, because an agent reports that an earlier master removed it."""
         framework_id = info.id.value if info.id else ""
         if framework_id not in self._state.frameworks and framework_id not in self._state.completed:
             framework = self._create_framework(info)
@@ -199,8 +200,9 @@ class Frameworks:
         self._offers.allocate_soon()
 
     def _subscribe_new(self, stream: str, call: Call.Subscribe, pid: str | None) -> None:
-        """Add a framework that this master does not know, and confirm its subscription. It gets an id if it has
-        none.
+        """Add a framework that this master does not know, and confirm its subscription.
+
+        A framework without an id is given a new id.
         """
         info = call.framework_info
         if info.id is None or not info.id.value:
@@ -226,7 +228,7 @@ class Frameworks:
             self._detach_stream(framework)
             self._close_with_error(previous_stream, "Framework failed over")
 
-        # A framework keeps its user and checkpointing, as agents rely on them.
+        # A new scheduler cannot change the framework's `user` and `checkpoint`, because agents rely on these fields.
         info = msgspec.structs.replace(
             call.framework_info, user=framework.info.user, checkpoint=framework.info.checkpoint
         )
@@ -257,8 +259,9 @@ class Frameworks:
         return f"Not authorized to use roles '{{ {', '.join(sorted(roles))} }}'"
 
     def _find_constraints_problem(self, call: Call.Subscribe | Call.UpdateFramework) -> str | None:
-        """Return why the call's offer constraints are invalid, or None. They may name only the framework's own
-        roles.
+        """Return why the call's offer constraints are invalid, or None.
+
+        The constraints may name only the framework's own roles.
         """
         constraints_by_role = call.offer_constraints.role_constraints if call.offer_constraints else {}
         for role in constraints_by_role:
@@ -307,7 +310,8 @@ class Frameworks:
         self._state.send(framework, Event(type=Event.Type.SUBSCRIBED, subscribed=subscribed))
         self._send_heartbeat(framework)
 
-        # The framework may have missed news about agents that registered again, such as a new host name or zone.
+        # An agent that registers again may have a new host name or zone. A framework can ask to be told of such
+        # changes, and may have missed some while it was disconnected.
         if agent_news.is_requested_by(framework.info):
             for agent in self._state.agents.values():
                 if agent.reregistered:
@@ -334,7 +338,7 @@ class Frameworks:
         self._state.emit(CloseScheduler(stream))
 
     def _withdraw_offers(self, framework: Framework) -> None:
-        """Withdraw the offers of a framework without telling its scheduler, which is gone."""
+        """Withdraw the offers of a framework without telling its scheduler, which is no longer listening."""
         for offer in [*framework.offers.values()]:
             self._offers.give_back(offer)
 
@@ -370,9 +374,9 @@ class Frameworks:
         return framework
 
     def _add_to_completed(self, framework: Framework) -> None:
-        """Add a framework to the history of completed ones, and drop the oldest if there are too many."""
-        # Keep only the latest test framework of `mesosctl doctor` and `verify`. They may run every few minutes, and
-        # would push the users' frameworks out of the history.
+        """Add a framework to the list of completed frameworks, and drop the oldest if there are too many."""
+        # `mesosctl doctor` and `verify` register a test framework each time, and may run every few minutes. Keep only
+        # the latest test framework, so that they do not push the users' frameworks out of the list.
         if framework.info.name == probe_names.FRAMEWORK:
             earlier_ids = [
                 completed.id

@@ -1,7 +1,8 @@
 """Tests over TCP whether the kernel of a Mesos agent's host is running. The agent process need not respond.
 
 The master's `host_watch.py` asks for these probes, to tell a lost host from an agent that is busy or restarting. A host
-is alive if it acknowledges the data on the agent's existing connection, or if it accepts or refuses a new one.
+is alive if it acknowledges the data on the agent's existing connection. It is also alive if it accepts or refuses a new
+connection.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from mesosctl.runtime.master.host_watch import ROUND_SECONDS
 PROBE_SECONDS = 0.9 * ROUND_SECONDS
 """The timeout for connecting, which must end before the next round of probes.
 
-It is long enough for the kernel to repeat its SYN, which it does after a second.
+The kernel repeats an unanswered SYN after a second, and the timeout leaves time for that.
 """
 _NO_ANSWER_ERRNOS = frozenset({errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH, errno.ETIMEDOUT})
 """The connection errors which mean that the host did not answer."""
@@ -43,12 +44,15 @@ async def probe_host(ip: str, port: int, stream: asyncio.BaseTransport | None) -
 
 
 def _is_acknowledged(stream: asyncio.BaseTransport | None) -> bool:
-    """Check whether the peer's kernel has acknowledged all that was written to `stream`, which includes a recent ping.
+    """Return whether the agent's host has acknowledged everything written to `stream`, including a recent ping.
 
-    Linux counts only bytes that were sent as unacknowledged. Bytes can also be waiting on this host, either because its
-    firewall drops them, or because a busy agent's receive buffer is full. The length of the send queue (SIOCOUTQ)
-    cannot tell these cases apart. But in both cases the kernel sends TCP window probes, and only the host of a busy
-    agent answers them. So unanswered window probes count as a missing acknowledgement too.
+    `tcpi_unacked` counts the segments that were sent and not acknowledged. It misses data that has not left the
+    master's host. That can happen for two reasons. The master's own firewall may drop the packets, or the agent may be
+    so busy that its receive buffer is full. Only the second case shows that the agent's host is alive.
+
+    The length of the send queue (SIOCOUTQ) is the same in both cases. But in both cases the kernel sends TCP window
+    probes, and these are answered only in the second case. So unanswered window probes (`tcpi_probes`) also count as a
+    missing acknowledgement.
     """
     connection = stream.get_extra_info("socket") if stream and not stream.is_closing() else None
     if connection is None or not hasattr(socket, "TCP_INFO"):
@@ -76,7 +80,7 @@ async def _try_connect(ip: str, port: int) -> HostAnswer:
     except TimeoutError:
         return HostAnswer.SILENT
     except OSError as error:
-        # Any other error, such as a lack of file descriptors, is this host's own and says nothing about the agent's.
+        # Any other error, such as a lack of file descriptors, is local and says nothing about the agent's host.
         return HostAnswer.SILENT if error.errno in _NO_ANSWER_ERRNOS else HostAnswer.UNKNOWN
     except ValueError:
         # The agent advertises a host name instead of an address, and a DNS lookup could fail for unrelated reasons.
