@@ -1,11 +1,11 @@
 """The agent's client for the fork server, a helper process that starts executors quickly by forking itself.
 
-The server is in `mesosctl.runtime.executor.fork_server`. The agent sends it requests over a socket, and hears back when
-a process has started and when it has exited.
+The server is in `mesosctl.runtime.executor.fork_server`. The agent sends requests to the server over a socket, and is
+told when each process has started and when it has exited.
 
-The server is started when it is first needed, and again if it has died. Its executors survive its death. The agent then
-"adopts" them, which means that it watches them by their pids. They count as failed when they exit, because only a
-parent can learn the exit status.
+The server is started when it is first needed, and again if it has died. Executors keep running when the server dies.
+The agent then "adopts" them, which means that it watches them by their pids. Only a parent can learn an exit status, so
+an adopted executor counts as failed whenever it exits.
 """
 
 from __future__ import annotations
@@ -30,13 +30,15 @@ log = logging.getLogger(__name__)
 
 MODULE = "mesosctl.runtime.executor.fork_server"
 OLD_MODULE = "mesosctl.runtime.executor.nursery"
-"""The name of `MODULE` in release 0.2.0, whose executors may still be running."""
+"""The name that the fork server's module had in mesosctl 0.2.0. Executors that it started may still be running."""
 DOCKER_MODULE = "mesosctl.runtime.executor.docker"
 """The additional module that executors of docker containers need."""
 
 
 class ForkServer:
-    """Starts the fork server, asks it for processes, and tracks them by container id."""
+    """The agent's handle on the fork server. It starts the server, requests processes, and tracks them by container
+    id.
+    """
 
     def __init__(
         self, spawned: Callable[[str, int], None], exited: adopted.Exited, preloaded: Sequence[str] = ()
@@ -75,9 +77,9 @@ class ForkServer:
         asyncio.get_running_loop().add_reader(ours, self._read_messages, ours, process)
 
     def launch(self, request: SpawnRequest) -> None:
-        """Ask the server to start an executor. Its output goes to the files stdout and stderr in its directory.
+        """Ask the server to start an executor. Raises LaunchError.
 
-        Raises LaunchError.
+        The executor's output goes to the files `stdout` and `stderr` in the request's directory.
         """
         if not os.path.exists(sys.executable):  # an executor would fail or hang at its next import
             raise LaunchError(
@@ -99,21 +101,24 @@ class ForkServer:
         """Send as many queued requests as the socket accepts now, and the rest once it is writable again."""
         assert self._socket is not None
         loop = asyncio.get_running_loop()
+
         while self._requests:
             try:
                 self._socket.send(self._requests[0])
             except BlockingIOError:
                 loop.add_writer(self._socket, self._send_requests)
                 return
-            except OSError as error:  # the server has died, which the reader of the socket will notice and handle
+            # The server has died. `_read_messages` will notice that and clean up.
+            except OSError as error:
                 log.error("Cannot request an executor: %s", error)
                 break
             self._requests.popleft()
+
         self._requests.clear()
         loop.remove_writer(self._socket)
 
     async def run(self, request: SpawnRequest) -> int:
-        """Run a process that is not an executor, such as the fetcher, and return its wait status.
+        """Run a process that is not an executor, such as the fetcher, and return its exit status as from waitpid(2).
 
         The process is killed if this call is cancelled. Raises LaunchError.
         """
@@ -144,14 +149,15 @@ class ForkServer:
             self._socket.close()
             self._socket = None
 
-        # The next server must not get these requests: their containers are reported as exited when a server dies.
+        # Drop the unsent requests. When a server dies, their containers are reported as exited, so the next server must
+        # not start them.
         self._requests.clear()
 
     def _read_messages(self, ours: socket.socket, process: subprocess.Popen[bytes]) -> None:
-        """Handle the messages that the fork server has sent, or its death if the socket is closed.
+        """Handle the messages that the fork server has sent. A closed socket means that the server has died.
 
-        After the server's death, the executors that it had started are watched by pid. Those that were requested but
-        not started are reported as exited.
+        In that case, the executors that are running are adopted. Executors that were requested but not started are
+        reported as exited.
         """
         while True:
             try:
@@ -186,7 +192,11 @@ class ForkServer:
                 self._handle_exit(container_id, status)
 
     def _handle_exit(self, container_id: str, status: int) -> None:
-        """Forget a process, and pass its status to the waiting `run` or, for an executor, to the callback."""
+        """Forget a process that has exited, and report its status.
+
+        The status goes to the call of `run` that waits for the process. For an executor, it goes to the callback
+        `exited`.
+        """
         del self._pids[container_id]
         self._kill_after_spawn.discard(container_id)
         if run := self._runs.get(container_id):

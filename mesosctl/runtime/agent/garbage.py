@@ -1,7 +1,7 @@
 """The interface between the agent's garbage collector and the parts of the agent that keep files.
 
-Each such part is an `Owner`. It describes what it could do without as `Garbage`, and `collector.py` decides what to
-delete when a disk fills up.
+Each such part, for example the download cache, is an `Owner`. An owner lists its items that could be deleted, as
+`Garbage`. `collector.py` decides which of them to delete when a disk fills up.
 """
 
 from __future__ import annotations
@@ -27,9 +27,11 @@ class Kind(IntEnum):
     CONTAINER_WITH_DATA = auto()
     """A finished Docker container whose anonymous volumes are not empty."""
     TRASH = auto()
-    """The data of a destroyed persistent volume, which is kept for a while."""
+    """The data of a destroyed persistent volume. The agent keeps it in a trash for a while, so that it can be
+    restored.
+    """
     WAITING_DATA = auto()
-    """An entry of the trash that an operator is restoring. It waits until its app has a new volume to take the data."""
+    """Data in the trash that an operator has asked to restore. It waits there until its app gets a new volume."""
 
 
 @dataclass(frozen=True)
@@ -42,23 +44,29 @@ class Garbage:
     places: tuple[Path, ...]
     """A directory on each file system where the item takes up space."""
     remove: Callable[[], Awaitable[None]] | None
-    """Deletes the item, unless it is needed again by then. Raises OSError.
+    """Deletes the item, unless the item is needed again by then. Raises OSError.
 
     None means that the owner cannot tell yet whether the item is needed.
     """
     measure: Callable[[], Amount] = Amount
     """Returns the item's size, and is called in a thread. Raises OSError.
 
-    The default returns an empty `Amount`. Only `RECENT_SANDBOX` and later kinds need a real size.
+    The default returns a size of zero. The collector uses the size only for `RECENT_SANDBOX` and more valuable kinds.
     """
     needs_full_disk: bool = False
-    """Delete the item only if the disk is full, not merely short of space. Ignored for kinds before `RECENT_SANDBOX`.
+    """Whether the item may be deleted only from a full disk, and not from a disk that is merely short of space.
+
+    This is ignored for kinds that are cheaper than `RECENT_SANDBOX`.
     """
 
 
 class Owner(Protocol):
+    """A part of the agent that keeps files, and can tell the collector which of them could be deleted."""
+
     async def list_places(self) -> Iterable[Path]:
         """Return the directories whose file systems the collector must watch. This is called often."""
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the items of one kind that could be deleted, in the order in which to delete them. Raises OSError."""
+        """Return the items of one kind that could be deleted. List first what should be deleted first. Raises
+        OSError.
+        """

@@ -1,8 +1,10 @@
 """Creates a Linux account for each Marathon group when the group's first task arrives on this host.
 
-The flag `--group_users` names a shared account, called `shared` here. The accounts of groups are named `SHARED-GROUP`.
-They cannot be created in advance from the inventory, because groups come and go through Marathon's API. Tasks need real
-accounts, since many programs, such as PostgreSQL, refuse to run under a uid without a name.
+The flag `--group_users` names an account that all groups share, called `shared` in this file. If that account is
+`mesos-task`, the group `/shop` gets the account `mesos-task-shop`.
+
+The accounts cannot be created when the host is installed, because groups come and go through Marathon's API. Tasks need
+real accounts, since many programs, such as PostgreSQL, refuse to run under a uid without a name.
 """
 
 from __future__ import annotations
@@ -26,8 +28,8 @@ COMMENT = "mesosctl group account"
 _ID_RANGE = {"MIN": 60578, "MAX": 65519}
 """The range of uids and gids for the accounts.
 
-It lies above the uids of regular users, and below 65536, because a host that is itself a container may have no higher
-ids. The usual range for system accounts is small, and is left to packages.
+The range lies above the uids of regular users. It ends below 65536, because a host that is itself a container may have
+no higher ids. The usual range for system accounts is small, and is left to packages.
 """
 _USERADD_TIMEOUT_SECONDS = 120.0
 _one_at_a_time = threading.Lock()
@@ -43,9 +45,10 @@ def _is_group_account(shared: str, user: str) -> bool:
 
 
 async def prepare_accounts(shared: str, users: Collection[str | None], volumes: Sequence[Path]) -> None:
-    """Create those of a container's users that are group accounts and do not exist yet. Raises OSError.
+    """Create any missing group accounts among `users`, the Unix users of one container. Raises OSError.
 
-    If the container uses group accounts and not the shared one, also keep other groups out of its persistent volumes.
+    If the container uses group accounts and not the shared account, also keep other groups out of its persistent
+    `volumes`.
     """
     accounts = sorted(user for user in users if user and _is_group_account(shared, user))
     for user in accounts:
@@ -60,7 +63,7 @@ async def prepare_accounts(shared: str, users: Collection[str | None], volumes: 
 def _close_if_unclaimed(volume: Path, shared: str) -> None:
     """Remove the permissions of "others" from a volume that is new, or that still belongs to the shared account.
 
-    The shared account owns the volumes from before groups had their own accounts.
+    A volume belongs to the shared account if it was created before its group had an account of its own.
     """
     owner = volume.stat().st_uid
     belongs_to_shared_account = has_account(shared) and owner == ids_of(shared).uid and owner != 0

@@ -1,7 +1,7 @@
 """Determines an agent's resources and attributes from its flags and its host.
 
-A resource that `--resources` does not name gets the same default as in Apache Mesos: all processors, all memory except
-1 GB, the disk of the work directory except 5 GB, and the ports from 31000 to 32000.
+If `--resources` leaves out a resource, the default is the same as in Apache Mesos. The agent offers all processors, all
+memory except 1 GB, the work directory's disk except 5 GB, and the ports from 31000 to 32000.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _DEFAULT_PORTS = "[31000-32000]"
 
 
 def detect_resources(flag: str | None, work_dir: str) -> Resources:
-    """Return the resources in `flag`, the value of `--resources`, plus the defaults for those that it leaves out.
+    """Return the resources in `flag`, the value of `--resources`, plus defaults for the resources that are left out.
 
     Raises ResourcesError if the flag is invalid, and OSError if `work_dir` does not exist.
     """
@@ -75,5 +75,5 @@ def _parse_range(text: str) -> Value.Range:
 
 
 def agent_key(work_dir: str) -> str:
-    """Return a short hash of a work directory, which keeps the agents of one host apart in shared directories."""
+    """Return a short hash of a work directory. Agents on the same host use it to name their own subdirectories."""
     return hashlib.sha256(os.path.abspath(work_dir).encode()).hexdigest()[:8]

@@ -4,11 +4,11 @@ Each step is timed from the previous one:
 
     at once                  schedulers get TASK_KILLING, so that load balancers stop sending requests (the "notice")
     after NOTICE_SECONDS     each task is killed as if by its scheduler, with its own grace period
-    after LIMIT_SECONDS      a task whose grace period is longer than this gets SIGKILL
-    after KILL_SECONDS       any container that is left, such as that of a custom executor, is destroyed
+    after LIMIT_SECONDS      a task that is still in its grace period gets SIGKILL
+    after KILL_SECONDS       any container that is left is destroyed, for example if a custom executor ignores kills
 
-The agent keeps its id, its reservations and its volumes. Status updates that no scheduler has acknowledged by the end
-are checkpointed, and sent after the host has booted again. Like `core.py`, this module is synchronous and does no I/O.
+The agent keeps its id, its reservations and its volumes. Status updates that are still unacknowledged at the end are
+stored on disk, and sent after the host has booted again. Like `core.py`, this module is synchronous and does no I/O.
 
 An `Ending` is the reason and the message for a status that the agent creates itself.
 """
@@ -32,11 +32,12 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 log = logging.getLogger(__name__)
 
 NOTICE_SECONDS = 2.0
-"""The time for load balancers to drop a task. Marathon waits equally long for its own load balancers before a kill."""
+"""How long load balancers get to stop using a task. Marathon allows the same time before it kills a task."""
 LIMIT_SECONDS = 300.0
 """The longest grace period that a task gets.
 
-The manual states this value. The systemd unit mesos-tasks.service, which delays the shutdown, waits a little longer.
+If you change this, also change the user manual and the systemd unit mesos-tasks.service. That unit delays the host's
+shutdown, and must wait a little longer than this.
 """
 KILL_SECONDS = 10.0
 """The time for executors to report that they have sent SIGKILL.
@@ -58,7 +59,7 @@ NOT_STARTED = Ending(TaskStatus.Reason.REASON_AGENT_DRAINING, "the task was not 
 class HostShutdown:
     """Runs the steps of the shutdown on timers, once `begin` has been called.
 
-    The callback `shut_down` asks an executor to exit, and destroys its container if the executor does not.
+    The callback `shut_down` asks an executor to exit, and destroys the container if the executor does not exit in time.
     """
 
     def __init__(
@@ -88,12 +89,13 @@ class HostShutdown:
     def is_reported(self) -> bool:
         """Whether the schedulers have acknowledged the terminal status of every task.
 
-        The registry keeps an executor until then, so no executor may be left.
+        The registry keeps an executor until its tasks' statuses are acknowledged. So this is true once the registry has
+        no executor left.
         """
         return next(self._registry.executors(), None) is None
 
     def begin(self) -> None:
-        """Cancel the tasks that have not started, give notice of the others, and set the timers for the later steps."""
+        """Cancel the tasks that have not started, report TASK_KILLING for the others, and schedule the later steps."""
         if self.has_begun:
             return
         self._registry.is_host_stopping = True
@@ -107,7 +109,10 @@ class HostShutdown:
         self._clock.after(NOTICE_SECONDS + LIMIT_SECONDS + KILL_SECONDS, self._destroy_the_rest)
 
     def on_executor_subscribed(self, executor: ExecutorRecord) -> None:
-        """Kill the tasks of an executor that reconnects after the kills were sent, for example to a restarted agent."""
+        """Kill an executor's tasks if the executor has missed the kills because it was disconnected.
+
+        That happens, for example, if the agent is restarted during the shutdown.
+        """
         if self._is_notice_over:
             self._kill_tasks(executor)
 
@@ -117,7 +122,7 @@ class HostShutdown:
             self._shut_down(executor)
 
     def _cancel_queued(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """End the tasks that have not reached their executor, such as those whose image is still being pulled."""
+        """End the tasks that have not reached their executor, for example because their image is still being pulled."""
         for task_id in list(executor.queued):
             for task in executor.unqueue(task_id):
                 self._registry.end_task(framework, executor, task, framework.dropped_state, NOT_STARTED)
@@ -148,9 +153,9 @@ class HostShutdown:
         if not executor.launched:
             self._shut_down(executor)
         elif executor.is_built_in and self._is_certificate_out_of_date():
-            # The executor gets the kills over its existing connection. To report the result it needs a new connection,
-            # on which it will refuse the agent's certificate. So destroy the executor once its tasks have had time to
-            # stop.
+            # The executor gets the kills over its existing connection. But it needs a new connection to report the
+            # result, and will refuse the agent's out-of-date certificate. So do not wait for its report. Destroy it
+            # once its tasks have had time to stop.
             grace = max(grace_seconds(task.info.kill_policy) for task in executor.launched.values())
             self._clock.after(min(grace, LIMIT_SECONDS) + KILL_SECONDS, partial(self._destroy_unreported, executor))
 
@@ -175,8 +180,9 @@ class HostShutdown:
 
 
 def _limit_kill_policy(task: TaskRecord) -> KillPolicy | None:
-    """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`, or None if that period is short
-    enough.
+    """Return a kill policy that caps a task's grace period at `LIMIT_SECONDS`.
+
+    Returns None if the task's own grace period is short enough.
     """
     grace = task.info.kill_policy.grace_period if task.info.kill_policy else None
     return _LIMITED_KILL_POLICY if grace and grace.nanoseconds > LIMIT_SECONDS * 1e9 else None

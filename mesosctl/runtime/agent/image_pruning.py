@@ -1,14 +1,16 @@
-"""Removes the Docker images that this agent pulled, once they have been unused for `--image_retention`.
+"""Removes the Docker images that this agent pulled, once they have been unused for the time `--image_retention`.
 
-The garbage collector (`collector.py`) removes them sooner from a disk that fills up. If the flag is not set, images are
+If a disk fills up, the garbage collector (`collector.py`) has images removed sooner. If the flag is not set, images are
 never removed.
 
-The agent lists the images that it has pulled in a file, the "record", and removes no others. So if the record is lost
-or damaged, images are merely left in place. A recorded image is kept as long as
+The agent lists the images that it has pulled in a file, the "record". Only images in the record are ever removed. So if
+the record is lost or damaged, images are merely left in place. An image in the record is kept as long as
 
 - any container uses it, running or not, whoever created that container;
-- it has a tag that the agent did not pull, as the images from an offline bundle do; or
-- a framework says that it needs the image, or does not answer (see `mesosctl.runtime.needed_images`).
+- it has a tag that the agent did not pull, for example because an operator has loaded it from an offline bundle; or
+- a framework says that it needs the image, or does not answer the agent's question.
+
+Only frameworks that support this question are asked, such as our Marathon (see `mesosctl.runtime.needed_images`).
 """
 
 from __future__ import annotations
@@ -34,12 +36,12 @@ log = logging.getLogger(__name__)
 
 RECORD_FILE = f"{META}/images.pulled"
 _SHORTEST_INTERVAL, _LONGEST_INTERVAL = 1.0, 3600.0
-"""The bounds, in seconds, for the interval between two prunings, which is otherwise half of the retention."""
+"""The interval between two prunings is half of the retention, but stays within these bounds, in seconds."""
 _ANSWER_SECONDS = 30.0
 _URGENT_ANSWER_SECONDS = 5.0
 """How long to wait for the answer of a framework while a disk is filling up."""
 _IMAGES_KEPT_PER_NAME = 2
-"""How many images to keep for a name that a framework needs: the current one and the previous one.
+"""How many images to keep for a name that a framework needs: the current image and the previous one.
 
 A name such as `web:latest` can refer to a new image after each forced pull.
 """
@@ -59,16 +61,19 @@ class PulledImage(msgspec.Struct):
 
 
 class PullRecord(msgspec.Struct):
+    """The content of the record file."""
+
     images: dict[str, PulledImage] = field(name="images", default_factory=dict)
     """The images that the agent has pulled, by the engine's image id."""
     frameworks: dict[str, str] = field(name="frameworks", default_factory=dict)
-    """The latest id of each framework that can be asked, by name. A Marathon that starts afresh gets a new id."""
+    """The latest id of each framework that can be asked, by name. The id changes if a framework loses its state."""
 
 
 class ImagePruner:
-    """Keeps the record of pulled images, and removes those that are no longer needed.
+    """Keeps the record of pulled images, and removes the images that are no longer needed.
 
-    `retention` is in seconds, and without one the pruner does nothing. Must be created in a running event loop.
+    `retention` is in seconds. If it is None, the pruner does nothing. The pruner must be created in a running event
+    loop.
     """
 
     def __init__(self, engine: Engine, work_dir: str, retention: float | None, now: Callable[[], float]) -> None:
@@ -88,21 +93,21 @@ class ImagePruner:
         self._questions: dict[tuple[str, str], asyncio.Future[frozenset[str]]] = {}
         """The futures for answers that are still awaited, by framework id and question id."""
         self.send: Callable[[agent_protocol.FromAgent], None] = lambda message: None
-        """Sends a message to the master. It is set once the agent has a connection."""
+        """Sends a message to the master. The agent sets this once it has a link to the master."""
 
     # Launches
 
     def remember_framework(self, framework: FrameworkInfo) -> None:
-        """Remember the id of a framework that is about to launch a container, if it can be asked about images."""
+        """Remember the id of a framework that is about to launch a container, so that it can be asked about images."""
         if self._retention and framework.id and needed_images.can_be_asked(framework):
             self._record.frameworks[framework.name] = framework.id.value
 
     @asynccontextmanager
     async def use_image(self, name: str, framework_id: FrameworkID | None) -> AsyncIterator[None]:
-        """Suspend regular pruning while the block looks up or pulls the image `name`, and then record the image as
-        used.
+        """Wrap this around the lookup or pull of the image `name` for a launch. Raises EngineError.
 
-        The record also notes the name, and the framework to ask about the image. Raises EngineError.
+        While the block runs, `prune` removes nothing. Afterwards the record notes that the image was used, under which
+        name, and which framework to ask about it.
         """
         async with self._removing:  # wait for a removal in progress
             self._launches_in_progress += 1
@@ -125,10 +130,10 @@ class ImagePruner:
 
     @asynccontextmanager
     async def record_pull(self, name: str) -> AsyncIterator[None]:
-        """Add the image that the block pulls to the record. Raises EngineError.
+        """Wrap this around the pull of the image `name`, to add the image to the record. Raises EngineError.
 
-        An image is not added if the engine already had it, or if `name` used to refer to an image that the agent did
-        not pull. Such images belong to somebody else.
+        An image that belongs to somebody else is not added. That is the case if the engine already had the image, or if
+        `name` used to refer to an image that the agent did not pull.
         """
         if not self._retention:
             yield
@@ -166,7 +171,7 @@ class ImagePruner:
                 log.warning("Cannot prune images: %s", error)
 
     def handle_answer(self, message: agent_protocol.SchedulerMessage) -> None:
-        """Pass a framework's list of needed images to the `_ask_framework` that is waiting for it."""
+        """Pass a framework's list of needed images to the call of `_ask_framework` that is waiting for it."""
         answer = needed_images.decode_image_list(message.data)
         if answer and (waiting := self._questions.pop((message.framework_id.value, answer.question), None)):
             with suppress(asyncio.InvalidStateError):  # the time ran out a moment ago
@@ -190,20 +195,21 @@ class ImagePruner:
         self._save()
 
     async def find_dispensable(self) -> tuple[list[str], list[str]]:
-        """Return two lists of ids of unused images: those that no framework needs, and those that are undecided.
+        """Ask the frameworks about all unused images, expired or not. Raises EngineError.
 
-        An image is undecided if a framework has not answered. Unlike `prune`, this method ignores how recently the
-        images were used. Raises EngineError.
+        Returns two lists of image ids. The first has the images that no framework needs. The second has the "undecided"
+        images, about which a framework has not answered.
         """
         if not (self._retention and self._record.images):
             return [], []
         return await self._classify_by_need(await self._refresh_record(), _URGENT_ANSWER_SECONDS)
 
     async def remove_early(self, id: str, wanted: Callable[[], set[str]]) -> None:
-        """Remove an image from `find_dispensable` before it has expired. Raises EngineError.
+        """Remove an image that `find_dispensable` has returned, although it has not expired. Raises EngineError.
 
-        `wanted` returns the names of the images of the agent's current containers, and these images are spared. Unlike
-        `prune`, this method does not wait for launches in progress, because their pulls may be waiting for the space.
+        `wanted` returns the image names of the agent's current containers. The image is kept if it is one of those.
+        Unlike `prune`, this method does not pause for launches in progress, because their pulls may be waiting for the
+        space.
         """
         async with self._removing:
             images = [await self._engine.inspect_image(name) for name in wanted()]
@@ -212,17 +218,19 @@ class ImagePruner:
         self._save()
 
     async def get_removable_bytes(self, id: str) -> int:
-        """Return the size of an image if it is one that this pruner may ever remove, or else 0. Raises EngineError."""
+        """Return the size of an image, or 0 if this pruner would never remove the image. Raises EngineError."""
         image = await self._engine.inspect_image(id) if self._retention and id in self._record.images else None
         return image.size if image else 0
 
     async def _refresh_record(self) -> set[str]:
-        """Update the record from the engine: forget images that are gone, and note which are in use.
+        """Update the record from the engine: forget images that are gone, and note which images are in use.
 
-        Returns the ids of the recorded images that no container uses, and that have only tags which the agent pulled.
+        Returns the ids of the recorded images that are candidates for removal. No container uses them, and all their
+        tags were pulled by the agent.
         """
         records = self._record.images
-        # Taken before asking the engine, whose answer may lack an image that is pulled in the meantime.
+        # Copy the ids before asking the engine. An image that is pulled meanwhile may be missing from the engine's
+        # answer, and must not be forgotten.
         recorded = set(records)
         tags = {image.id: image.tags for image in await self._engine.list_images()}
         for id in recorded - tags.keys():
@@ -238,8 +246,8 @@ class ImagePruner:
     async def _classify_by_need(self, ids: set[str], seconds: float) -> tuple[list[str], list[str]]:
         """Ask the frameworks about these images, waiting up to `seconds` for each answer.
 
-        Returns two lists of ids: the images that no framework needs, least recently used first, and those that stay
-        undecided because a framework has not answered.
+        Returns two lists of ids. The first has the images that no framework needs, least recently used first. The
+        second has the images that stay undecided, because a framework has not answered.
         """
         images = {id: self._record.images[id] for id in ids}
         needed, undecided = set[str](), set[str]()
@@ -259,18 +267,19 @@ class ImagePruner:
         return self._now() - image.used_at >= self._retention
 
     def _find_latest_images(self, name: str) -> list[str]:
-        """Return the ids of the `_IMAGES_KEPT_PER_NAME` latest pulled images that tasks have used under this name."""
+        """Return the ids of the newest `_IMAGES_KEPT_PER_NAME` images that tasks have used under this name."""
         named = sorted((image.pulled_at, id) for id, image in self._record.images.items() if name in image.names)
         return [id for _, id in named[-_IMAGES_KEPT_PER_NAME:]]
 
     async def _ask_framework(self, framework: str, names: frozenset[str], seconds: float) -> frozenset[str] | None:
-        """Return those of the image names that a framework still needs, or None if it does not answer in time."""
+        """Ask a framework which of these image names it still needs. Returns None if it does not answer in time."""
         framework_id = self._record.frameworks.get(framework, "")
         question_id = uuid.uuid4().hex
         answer = asyncio.Future[frozenset[str]]()
         self._questions[framework_id, question_id] = answer
 
-        # The question travels as a message from an executor that does not exist.
+        # Mesos has no messages from an agent to a framework. So the agent sends the question in the name of an executor
+        # that does not exist.
         data = msgspec.json.encode(needed_images.ImageList(question_id, names))
         self.send(agent_protocol.ExecutorMessage(FrameworkID(framework_id), needed_images.EXECUTOR_ID, data))
 
@@ -292,7 +301,8 @@ class ImagePruner:
             image = await self._engine.inspect_image(id)
             if image is None or not image.tags.issubset(pulled.tags) or id in await self._engine.list_images_in_use():
                 return
-            # Without `force`, the engine refuses to remove an image that has several references, so remove those first.
+            # Without `force`, the engine refuses to remove an image that has several references. So remove its tags and
+            # digests first.
             for reference in (*sorted(image.tags), *image.repo_digests, id):
                 await self._engine.remove_image(reference)
         except EngineError as error:

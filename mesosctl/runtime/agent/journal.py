@@ -1,13 +1,15 @@
 """A write-ahead journal for the agent's checkpoint, the files from which a restarted agent recovers.
 
-The agent must not send a message or launch a container (an "effect") before the state that led to it is safely on disk,
-but syncing each small file would be slow. So all changes from one iteration of the event loop become one line of the
-file `journal`, which a thread makes durable with a single fdatasync (a group commit). Then the effects that were
-waiting for those changes are carried out.
+An "effect" is an action such as sending a message or launching a container. The agent must not carry out an effect
+before the state that led to it is safely on disk. But syncing each small file would be slow.
 
-A second thread applies the changes to the real files a little later. When an agent starts, `replay_journal` applies
-them again, in case the previous agent process was killed before it could. A journal that has grown long is replaced by
-a new one. The old journal is deleted once all the files that it changes are on disk.
+So all changes from one iteration of the event loop are appended to the file `journal` as one line. A thread makes that
+line durable with a single fdatasync (a group commit). Then the effects that were waiting for those changes are carried
+out.
+
+A second thread applies the changes to the real files a little later. The agent may be killed before that happens, so
+`replay_journal` applies all changes again at the next start. A journal that has grown long is "rotated": it is replaced
+by a new journal, and deleted once all the files that it changes are on disk.
 """
 
 from __future__ import annotations
@@ -61,8 +63,9 @@ class FileChange(msgspec.Struct, frozen=True, array_like=True):
 class Journal:
     """Writes the checkpoint through the journal. It implements the protocol `Store` of `checkpoint.py`.
 
-    `put` replaces a file, `add` appends a line to one, and `remove` deletes a folder. Their paths are relative to the
-    agent's folder. `save` bypasses the journal, and its path is relative to `meta`.
+    `put` replaces a file, `add` appends a line to a file, and `remove` deletes a folder. Their paths are relative to
+    the agent's folder, `WORK_DIR/meta/slaves/AGENT_ID`. `save` bypasses the journal, and its path is relative to
+    `WORK_DIR/meta`.
     """
 
     def __init__(self, work_dir: str, failed: Callable[[Exception], None]) -> None:
@@ -73,7 +76,9 @@ class Journal:
         self._meta = Path(work_dir, META)
         self._meta.mkdir(parents=True, exist_ok=True)
         self._reserve = Reserve(work_dir)
-        """Disk space that is held back. `spend` runs a write, and releases some of that space if the disk is full."""
+        """Disk space that is held back for emergencies. `spend(write)` calls `write`, and frees some if the disk is
+        full.
+        """
         self._on_failure = failed
 
         self._folder: Path | None = None
@@ -86,7 +91,7 @@ class Journal:
         self._waiting_effects: list[Callable[[], None]] = []
         """Effects that wait until the changes so far are durable."""
         self._busy = False
-        """Whether a commit is scheduled or in progress, or its effects are being carried out."""
+        """Whether a commit is scheduled or in progress, or the effects that waited for it are being carried out."""
 
         self._offsets: dict[str, int] = {}
         """For each file that is being appended to, its length once all changes have been applied."""
@@ -111,8 +116,9 @@ class Journal:
             write_durably(folder / AGENT_INFO, info)
 
         latest = self._meta / LATEST
-        # The link is set only at the first registration of this process. `mesosctl bootstrap` removes the link of a
-        # running agent that should get a new id at its next start, and registering again must not bring the link back.
+        # The link `latest` tells the next agent process which id to use. To give the agent a new id at its next start,
+        # `mesosctl bootstrap` removes the link while the agent is running. Registering again must not undo that, so the
+        # link is set only at the first registration of this process.
         if self._folder != folder and not (latest.is_symlink() and os.readlink(latest) == agent_id):
             new = latest.with_name(".latest")
             new.unlink(missing_ok=True)
@@ -157,8 +163,8 @@ class Journal:
     def close(self) -> None:
         """Commit the remaining changes, and stop the threads. Effects that are still waiting are never carried out.
 
-        Containers may still exit before this process does. The resulting changes are dropped, and the next agent
-        process finds out about those exits by itself.
+        Containers may exit between this call and the end of the process. The resulting changes are dropped, and the
+        next agent process notices those exits by itself.
         """
         self._is_closed = True
         changes, self._changes = self._changes, []
@@ -175,7 +181,7 @@ class Journal:
             asyncio.get_running_loop().call_soon(self._start_commit)
 
     def _start_commit(self) -> None:
-        """Hand the queued changes to the commit thread, and tie the waiting effects to that commit."""
+        """Hand the queued changes to the commit thread. The effects that are waiting now will run after that commit."""
         if self._is_closed:
             return
         changes, self._changes = self._changes, []
@@ -196,10 +202,10 @@ class Journal:
         self._run_effects(effects)
 
     def _run_effects(self, effects: list[Callable[[], None]]) -> None:
-        """Carry out effects in order, followed by any further effects that they cause.
+        """Carry out effects in order. An effect may cause further effects, and further changes to the checkpoint.
 
-        If the effects have made new changes to the checkpoint, start the next commit instead. The further effects then
-        wait for that commit.
+        If there are new changes, start the next commit, and let the further effects wait for it. Otherwise carry out
+        the further effects at once.
         """
         while True:
             for effect in effects:
@@ -213,7 +219,9 @@ class Journal:
                 return
 
     def _write_files(self) -> None:
-        """Have the committed changes applied to their files, and rotate the journal if it has grown too long."""
+        """Let the writer thread apply the committed changes to their files, and rotate the journal if it is too
+        long.
+        """
         assert self._folder is not None
         self._write_timer = None
         changes, self._committed = self._committed, []
@@ -286,7 +294,8 @@ class Journal:
 class WriteAheadEffects:
     """Wraps `AgentEffects`, and delays messages and changes to containers until the checkpoint is durable.
 
-    The delayed effects keep their order. Queries, `adopt` and the changes to the set of volumes are passed on at once.
+    The delayed effects keep their order. Three things are passed on at once: queries, `adopt` (which only watches a
+    running container), and the creation and destruction of volumes.
     """
 
     def __init__(self, effects: AgentEffects, journal: Journal) -> None:
@@ -331,7 +340,7 @@ class WriteAheadEffects:
 
 
 class JournalError(Exception):
-    """A line of the journal cannot be read, and there are others after it."""
+    """A complete line of the journal cannot be read, so the journal is damaged."""
 
 
 def replay_journal(folder: Path) -> None:
@@ -363,8 +372,8 @@ def replay_journal(folder: Path) -> None:
 def apply_changes(folder: Path, changes: list[FileChange]) -> None:
     """Apply changes to the files below `folder`. Repeating them is harmless. Raises OSError."""
     for change in changes:
-        # The journal of an earlier release may contain a name that is too long for a file, or has a NUL. Replace it by
-        # its hash.
+        # A journal that an older mesosctl has written may contain a name that is too long for a file, or has a NUL.
+        # Replace such a name by its hash.
         path = folder.joinpath(*map(to_storable_name, change.path.split("/")))
         if change.offset == _REMOVE:
             with suppress(OSError):
@@ -393,7 +402,7 @@ def _write_file(path: Path, offset: int | None, content: bytes) -> None:
 
 
 def _delete_old_journal(folder: Path) -> None:
-    """Delete the old journal, after making sure that the files which it has changed are on disk."""
+    """Delete the old journal, after making sure that all its changes have reached the disk."""
     os.sync()
     with suppress(FileNotFoundError):
         folder.joinpath(_OLD_JOURNAL).unlink()

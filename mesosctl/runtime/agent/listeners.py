@@ -1,6 +1,7 @@
 """Finds the programs that listen on the TCP ports of this host, from the kernel's tables (proc_net(5)).
 
-The agent uses this to notice that a port which it offers to tasks is already taken by another program.
+The agent uses this to notice that another program has taken a port that the agent offers to tasks. That program would
+answer a task's health checks in the task's place.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _REACHED_BY_CHECKS = ("0.0.0.0", "::", "127.0.0.1", "::1")
 
 
 class Listener(NamedTuple):
-    """A listening socket: the user who owns it, and its inode, by which its process can be found."""
+    """A listening socket. `uid` is its owner, and `inode` lets us find the process that has the socket open."""
 
     uid: int
     inode: int
@@ -34,7 +35,7 @@ class Listener(NamedTuple):
 def any_is_bound(ports: Iterable[int]) -> bool:
     """Check whether any of these ports may have a listener, by trying to bind them.
 
-    This is a quick first test, because the kernel's tables of a busy host take long to read.
+    Call this before `find_listeners`, which is slow on a busy host.
     """
     for port in ports:
         for family in (socket.AF_INET, socket.AF_INET6):
@@ -66,9 +67,9 @@ def find_listeners(ip: str) -> dict[int, Listener]:
 
 
 def describe_listener(listener: Listener) -> str:
-    """Return the name, pid and user of the program that owns a listener, or only its user if it cannot be found.
+    """Describe the program that owns a listener by its name, pid and user, or only by its user if no process is found.
 
-    The program's arguments are left out, because they may contain the secrets of another Marathon group.
+    The program's arguments are left out. They may contain secrets that the reader of the description must not see.
     """
     try:
         user = pwd.getpwuid(listener.uid).pw_name

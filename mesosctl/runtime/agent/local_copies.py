@@ -1,9 +1,11 @@
 """Tells the agent's garbage collector about temporary copies of persistent volumes.
 
 `mesosctl backup` and `mesosctl volume export` run a script on the host. That script copies a volume into a folder below
-`volumes` on the volume's disk, and keeps the folder locked during the transfer. The script deletes its copy by itself
-if the disk is about to run short. But another program can take the remaining space in an instant. The collector must
-then wait for the script to delete the copy, instead of emptying the trash, which holds the data of destroyed volumes.
+`volumes` on the volume's disk, and keeps the folder locked while the copy is being downloaded.
+
+The script deletes its copy by itself if the disk is about to run short. But another program can fill the disk before
+the script reacts. The collector would then delete valuable data, such as destroyed volumes that could still be
+restored. This module makes the collector wait for the script instead.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from mesosctl.shared.disk_space import COPY_PREFIX
 class LocalCopies:
     """Lists the copies for the collector. It implements the interface `Owner` of `garbage.py`.
 
-    `checkpointed` returns the agent's reservations and persistent volumes.
+    `checkpointed` is a function that returns the agent's reservations and persistent volumes.
     """
 
     def __init__(self, work_dir: str, checkpointed: Callable[[], Iterable[Resource]]) -> None:
@@ -37,10 +39,10 @@ class LocalCopies:
         return self._find_copies()
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """Return the copies, as garbage of the requested kind.
+        """Return the copies that count as garbage of this kind. The collector asks for each kind in turn.
 
-        A copy whose script has died counts as a cached file, the cheapest kind. A copy that is still in use is listed
-        for every kind, as an item that cannot be removed yet. That makes the collector wait instead of deleting
+        A copy whose script has died counts as a cached file, the kind that is deleted first. A copy that is still in
+        use is returned whatever the kind, with `remove=None`. That makes the collector wait instead of deleting
         something more valuable.
         """
         garbage: list[Garbage] = []
@@ -54,8 +56,8 @@ class LocalCopies:
     def _find_copies(self) -> list[Path]:
         """Return the folders of all copies, in the work directory and on the disks of volumes.
 
-        MOUNT disks are skipped. The root of such a disk is the volume itself, so its task could create a folder that
-        only looks like a copy.
+        MOUNT disks are skipped. On such a disk, the volume is the whole disk. The volume's task could therefore create
+        a folder that only looks like a copy.
         """
         volumes = (volume for volume in self._checkpointed() if is_volume(volume) and not is_whole_disk(volume))
         folders: list[Path] = []

@@ -1,12 +1,12 @@
 """Rotates the files stdout and stderr of containers, if `--task_log_size` or `--container_logger` asks for it.
 
-A file that has reached its size is copied to `stdout.1` and then truncated. Output that is written between these two
-steps is lost.
+A file that has reached its size limit is copied to `stdout.1` or `stderr.1`, and then truncated. Output that is written
+between these two steps is lost.
 
 `--container_logger` imitates Apache Mesos' module `org_apache_mesos_LogrotateContainerLogger`, and reads that module's
-parameters from `--modules`: `max_stdout_size` and `max_stderr_size` (10MB each by default), `logrotate_stdout_options`
-and `logrotate_stderr_options`. Of the logrotate options only `rotate N` has an effect. It keeps N older files,
-`stdout.1` to `stdout.N`.
+parameters from `--modules`. They are `max_stdout_size` and `max_stderr_size` (10MB each by default),
+`logrotate_stdout_options` and `logrotate_stderr_options`. The only logrotate option that has an effect is `rotate N`.
+It keeps N older files, `stdout.1` to `stdout.N`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ LOGROTATE_MODULE = "org_apache_mesos_LogrotateContainerLogger"
 _DEFAULT_SIZE = "10MB"
 _INTERVAL_SECONDS = 1.0
 _COPY_LIMIT_FACTOR = 2
-"""At most this multiple of the size limit is copied from a file. A task can write far more between two checks."""
+"""A task can write far more than the size limit between two checks. At most this many times the limit is copied."""
 _ROTATE = re.compile(r"^\s*rotate\s+(\d+)\s*$", re.MULTILINE)
 
 
@@ -87,7 +87,7 @@ def parse_logger_limits(container_logger: str | None, modules: str | None) -> di
 
 
 def make_equal_limits(size: int | None, files: int) -> dict[str, Limit]:
-    """Return the same limit for "stdout" and "stderr", or no limits without a size.
+    """Return the same limit for "stdout" and "stderr". If `size` is None or 0, return no limits.
 
     `files` is the number of files to keep, including the current one.
     """
@@ -100,9 +100,9 @@ def _parse_limit(name: str, parameters: dict[str, str]) -> Limit:
 
 
 async def keep_rotating(limits: dict[str, Limit], directories: Callable[[], Iterable[str]]) -> None:
-    """Check the output files in the given sandboxes every second, and rotate those that are too large.
+    """Check the output files of all sandboxes every second, and rotate the files that are too large.
 
-    Returns only if there are no limits.
+    `directories` returns the sandboxes that are in use. This function returns only if there are no limits.
     """
     while limits:
         await asyncio.sleep(_INTERVAL_SECONDS)
@@ -133,7 +133,7 @@ def rotate(path: Path, limit: Limit) -> None:
         if status.st_size < limit.size:
             return
 
-        # Truncate the file in the end, even if a full disk has no room for the copy.
+        # Truncate the file when this block is left, even if the copy fails because the disk is full.
         stack.callback(os.ftruncate, file, 0)
         for number in range(limit.kept, 1, -1):
             with suppress(FileNotFoundError):

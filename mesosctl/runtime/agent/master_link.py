@@ -2,10 +2,12 @@
 
 The connection is one long HTTP request, which `mesosctl.runtime.agent_protocol` describes.
 
-So that agents do not all arrive at once, each waits a random time before it connects. The limit of that wait starts at
-`registration_backoff_factor`, or lower in a small cluster, and doubles with each failure up to a minute. The agent
-switches to a new leader as soon as it detects one. While no leader is known, it keeps a working connection, because a
-master that has lost the leadership closes its connections itself.
+Each agent waits a random time before it connects, so that the agents do not all reach a new leader at once. The longest
+possible wait is at first the flag `registration_backoff_factor` (in seconds), or less in a small cluster. It doubles
+with each failure, up to a minute.
+
+The agent switches to a new leader as soon as it detects one. While no leader is known, the agent keeps its current
+connection. That is safe, because a master closes its connections when it loses the leadership.
 """
 
 from __future__ import annotations
@@ -36,22 +38,22 @@ MAX_BACKOFF_SECONDS = 60.0
 REFUSED_BACKOFF_FACTOR = 4
 """The longest wait after a refused TCP connection, as a multiple of `registration_backoff_factor`.
 
-It can be short, because a master that is not listening cannot be overloaded.
+This wait can be short, because a master that is not listening cannot be overloaded.
 """
 LARGE_CLUSTER = 1000
-"""From this many agents on, the wait before the first attempt may be the whole `registration_backoff_factor`.
+"""In a cluster of at least this many agents, the first wait is up to the whole `registration_backoff_factor`.
 
-Smaller clusters wait proportionally less.
+In a smaller cluster, the first wait is proportionally shorter.
 """
 LEAST_SPREAD = 0.05
-"""The fraction of `registration_backoff_factor` that even the smallest clusters may wait before the first attempt.
+"""However small the cluster, the first wait is up to at least this fraction of `registration_backoff_factor`.
 
 The new leader itself may need that long to notice its election.
 """
 MISSED_PINGS = 5
 """The agent reconnects if the master is silent for this many ping intervals."""
 USUAL_PING_SECONDS = 15.0
-"""The ping interval that is assumed until the master has sent its own."""
+"""The ping interval that is assumed until the master has announced the real one."""
 
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[agent_protocol.ToAgent] = msgspec.json.Decoder(agent_protocol.ToAgent)
@@ -70,7 +72,7 @@ class ConnectedAgent(Protocol):
 
 
 class AgentRefusedError(Exception):
-    """The master refused this agent, which must stop."""
+    """The master has refused to admit this agent, so the agent must stop."""
 
 
 def compute_initial_backoff(backoff_factor: float, cluster_size: int | None) -> float:
@@ -96,10 +98,11 @@ class MasterLink:
     ) -> None:
         """Prepare the link, without connecting yet.
 
-        `master` is the flag `--master`, from which `detect` finds the leader. `backoff_factor` and ZooKeeper's
-        `session_timeout` are in seconds. `headers` are sent with every request. `tls` holds the agent's client
-        settings, or is None if the agent has TLS disabled. `delegation_key` is passed to the master, which signs with
-        it the requests that it forwards to this agent.
+        `master` is the value of the flag `--master`: a master's address or a ZooKeeper URL. `backoff_factor` and
+        ZooKeeper's `session_timeout` are in seconds. `headers` are sent with every request. `tls` holds the agent's
+        client settings, or is None if the agent has TLS disabled.
+
+        `delegation_key` is sent to the master. The master uses it to sign the requests that it forwards to this agent.
         """
         self._tls = TlsChoice(tls)
         self._delegation_key = delegation_key
@@ -111,8 +114,8 @@ class MasterLink:
         self._is_elected = False
         """Whether ZooKeeper has named the master at `_url` as the leader.
 
-        If so, a redirect from that master is ignored. The master has merely not noticed its election yet, and points to
-        its predecessor, which may hang.
+        If so, a redirect from that master is ignored. The master has merely not noticed its election yet. It redirects
+        to the previous leader, which may be hanging.
         """
         self._hostname: str | None = None
         """The host name to expect in the master's certificate."""
@@ -121,9 +124,9 @@ class MasterLink:
         self._cluster_size: int | None = None
         self._agent = agent
         self.recipients: dict[str, Callable[[agent_protocol.SchedulerMessage], None]] = {}
-        """Handlers for scheduler messages that are meant for the agent itself.
+        """Handlers for scheduler messages that are meant for the agent itself, by executor id.
 
-        The agent poses as an executor to get such messages, and the key is the id of that pretended executor.
+        Schedulers can only send messages to executors. So the agent makes up executor ids for itself.
         """
         self._clock = clock
 
@@ -135,19 +138,19 @@ class MasterLink:
         self.withheld = agent_protocol.Withheld()
 
     def withhold(self, withheld: agent_protocol.Withheld) -> None:
-        """Tell the master which resources not to offer. Every later master is told too, when the agent registers."""
+        """Tell the master which resources not to offer. They are also included in every later registration."""
         self.withheld = withheld
         self.send(agent_protocol.Pong(withheld))  # a Pong may also be sent without a Ping
 
     def register_again(self) -> None:
-        """Close the connection so that the agent registers anew, which is the only way to report changed resources."""
+        """Close the connection so that the agent registers anew. Only a registration can report changed resources."""
         if self._response is not None:
             self._response.close()
 
     def send(self, message: agent_protocol.FromAgent) -> None:
         """Queue a message for the master, or drop it if there is no connection.
 
-        Whatever must not be lost is sent again after the next registration.
+        The agent repeats important messages, such as status updates, after the next registration.
         """
         if isinstance(message, agent_protocol.Unregister):
             self._is_leaving = True
@@ -155,10 +158,10 @@ class MasterLink:
             self._outgoing.put_nowait(message)
 
     async def run(self) -> None:
-        """Watch who leads, and keep a connection to that master. Never returns.
+        """Follow the leader elections, and keep a connection to the leading master. Never returns.
 
-        Raises AgentRefusedError if a master refuses the agent, and ValueError or OSError if the leader cannot be looked
-        up.
+        Raises AgentRefusedError if a master refuses the agent. Raises ValueError or OSError if the leader cannot be
+        looked up.
         """
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=10)
         connection: asyncio.Task[None] | None = None
@@ -280,8 +283,9 @@ class MasterLink:
     async def _stream_messages(
         self, outgoing: asyncio.Queue[agent_protocol.FromAgent], admitted: asyncio.Event
     ) -> AsyncIterator[bytes]:
-        """Yield the request body: first the registration, and the other messages once the master has admitted the
-        agent.
+        """Yield the request body. It begins with the registration.
+
+        The other messages follow only after the master has admitted the agent.
         """
         self._outgoing = outgoing
         registration = msgspec.structs.replace(
@@ -296,7 +300,7 @@ class MasterLink:
             yield frame(_encoder.encode(await outgoing.get()))
 
     async def _read_messages(self, response: aiohttp.ClientResponse, admitted: asyncio.Event) -> bool:
-        """Handle the master's messages until it closes the connection. Returns whether it had admitted the agent.
+        """Handle the master's messages until the connection closes. Returns whether the master has admitted the agent.
 
         Messages about the connection itself are handled here, and the others go to the agent. Raises AgentRefusedError
         if the master refuses the agent.

@@ -1,9 +1,11 @@
-"""Recognizes that a TCP connection to the agent comes from one of its own executors.
+"""Recognizes that a TCP connection to the agent comes from one of the agent's own executors.
 
 The other end of such a connection is on the same host, so the agent can look up in /proc which process has that socket
-open. Executors therefore need no TLS to reach their agent. They also keep working if they have no token, because they
-were started before authentication was turned on. The tasks of the built-in executors are deliberately not recognized,
-because a task must not speak for its executor.
+open. Executors therefore need no TLS to reach their agent. This also authenticates an executor that has no token
+because it was started before authentication was turned on.
+
+A task that runs under a built-in executor is deliberately not recognized, because a task must not speak for its
+executor.
 """
 
 from __future__ import annotations
@@ -27,7 +29,8 @@ class OwnExecutors:
         self._agent = agent
 
     def identify_peer(self, peer: Endpoint, own: Endpoint) -> Principal | None:
-        """Return the executor at the other end of a connection, or None if it is not one of this agent's.
+        """Return the executor at the other end of a connection, or None if the peer is not one of this agent's
+        executors.
 
         `peer` and `own` are the remote and the local end of the connection, each an IP address and a port.
         """
@@ -66,9 +69,10 @@ class OwnExecutors:
 
 
 def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
-    """Return the processes that may speak for an executor.
+    """Return the pids of the processes that may speak for an executor.
 
-    For a built-in executor that is only its own process. For a custom one it is every process of its container.
+    For a built-in executor, that is only the executor's own process. For a framework's custom executor, it is every
+    process of the container.
     """
     if executor.pid is None:
         return ()
@@ -80,8 +84,8 @@ def _list_trusted_processes(executor: ExecutorRecord) -> Iterable[int]:
 def _find_executor_process(pid: int) -> int:
     """Return the pid of the executor in the container whose first process is `pid`.
 
-    That is `pid` itself, unless that process has created a pid namespace. Then its child is the namespace's init, which
-    only reaps orphans, and the child of that init is the executor.
+    Normally the first process is the executor. But if the first process has created a pid namespace, the executor is
+    its grandchild. The process in between is the namespace's init, which only reaps orphans.
     """
     try:
         own_namespace, child_namespace = (os.readlink(f"/proc/{pid}/ns/{name}") for name in ("pid", "pid_for_children"))
@@ -97,7 +101,7 @@ def _first_child(pid: int) -> int:
 
 
 def _list_open_files(pid: int) -> Iterable[str]:
-    """Return what a process's file descriptors point to, such as `socket:[123]`. It is empty if the process is gone."""
+    """Return what a process's file descriptors point to, such as `socket:[123]`, or nothing if the process is gone."""
     folder = f"/proc/{pid}/fd"
     targets = []
     try:

@@ -1,8 +1,9 @@
-"""Keeps one Marathon group from using a private Docker image that another has pulled (`--private_images`).
+"""Keeps a Marathon group from using a private Docker image that only another group may pull (`--private_images`).
 
-An image is private if it was pulled with registry credentials that a task brought along. Docker itself gives a cached
-image to anybody. So the agent records which top-level groups have pulled each private image, and makes every other
-group pull it once too. That lets the registry check the group's credentials, and downloads no layer again.
+An image is private if it was pulled with registry credentials from a task's own definition. Docker itself gives a
+cached image to anybody. So the agent records which top-level groups have pulled each private image. Any other group
+must pull the image once before using it. That pull lets the registry check the group's credentials, and downloads no
+layer again.
 """
 
 from __future__ import annotations
@@ -36,16 +37,17 @@ class PrivateImages:
         return image not in self._groups or _group_of(owner) in self._groups[image]
 
     def record_private_pull(self, image: str, owner: str, *, was_cached: bool) -> None:
-        """Record that an owner has pulled an image with its task's own credentials. Raises OSError.
+        """Record that `owner` has pulled an image with its task's own credentials. Raises OSError.
 
-        An image that was already cached and open to everybody stays open.
+        `was_cached` says whether the engine had the image before. If it did, and everybody may use the image, that does
+        not change.
         """
         if image in self._groups or not was_cached:
             self._groups.setdefault(image, set()).add(_group_of(owner))
             write_durably(self._path, msgspec.json.encode(self._groups))
 
     def record_public_pull(self, image: str) -> None:
-        """Open an image to everybody, because it was pulled with the agent's credentials or with none.
+        """Let everybody use an image, because it was pulled with the agent's credentials or without any.
 
         Any task could repeat such a pull. Raises OSError.
         """
@@ -54,5 +56,8 @@ class PrivateImages:
 
 
 def _group_of(owner: str) -> str:
-    """Return the top-level group of an app. An app outside the groups, or a framework, is a group of its own."""
+    """Return the top-level group of an app, such as `shop` for `/shop/web/api`.
+
+    An app that is in no group counts as a group of its own, and so does a framework.
+    """
     return owner.strip("/").partition("/")[0]
