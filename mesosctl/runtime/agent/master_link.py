@@ -212,10 +212,10 @@ class MasterLink:
                     max_wait = self._backoff_factor
             except (aiohttp.ClientError, OSError, TimeoutError, msgspec.MsgspecError, ValueError) as error:
                 log.warning("Lost the master at %s: %s", self._url, str(error) or type(error).__name__)
-                is_refused = isinstance(error, aiohttp.ClientConnectorError) and isinstance(
+                is_port_closed = isinstance(error, aiohttp.ClientConnectorError) and isinstance(
                     error.os_error, ConnectionRefusedError
                 )
-                if is_refused:
+                if is_port_closed:
                     max_wait = min(max_wait, REFUSED_BACKOFF_FACTOR * self._backoff_factor)
                 # Forget any redirect, and begin again with the master that was detected.
                 self._url = detected_url
