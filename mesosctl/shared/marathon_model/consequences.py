@@ -1,10 +1,9 @@
-"""Works out what a change of an app or a pod would do to the things that others rely on.
+"""Works out the effects of changing an app or a pod, so that a dry run can show them to the user.
 
-These are its instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes. The
-result is part of the report of a dry run.
+The effects concern instances, URLs, service ports, DNS names, VIPs (virtual service addresses) and persistent volumes.
 
 A `RunSpec` is the definition of an app or a pod. The "ingress" is the HAProxy that serves the apps' URLs and service
-ports, and a "route" is what an app's labels ask it to serve for one port.
+ports. An app's labels ask the ingress to serve some of the app's ports, and a "route" is this request for one port.
 """
 
 from __future__ import annotations
@@ -22,28 +21,32 @@ from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_n
 
 
 class ClusterServices(NamedTuple):
-    """What a cluster provides to make its apps reachable: an ingress (None if it has none), and DNS names with VIPs."""
+    """The features that a cluster has for making its apps reachable."""
 
     ingress: IngressFacts | None = None
+    """The ingress's settings, or None if the cluster has no ingress."""
     has_names: bool = False
     """Whether the cluster has DNS names and VIPs for its apps."""
     apache_mesos: bool = False
-    """Whether the agents are those of Apache Mesos or Clusterd."""
+    """Whether the agents run Apache Mesos or its fork Clusterd, instead of mesosctl's own Mesos."""
 
 
 def compute_consequences(
     before: RunSpec | None, after: RunSpec | None, services: ClusterServices, *, is_restarted: bool = False
 ) -> Consequences:
-    """Return what changing a definition from `before` to `after` does, and what the app gains and loses by it.
+    """Return the effects of changing a definition from `before` to `after`, including what is gained and lost.
 
-    `before` is None for a new app or pod, and `after` is None for a removed one. `is_restarted` says that the instances
-    are replaced even if the definition stays the same.
+    `before` is None if the app or pod is created, and `after` is None if it is removed. `is_restarted` says that the
+    instances are replaced even if the definition stays the same.
     """
     spec = after or before
     assert spec is not None
 
     def compare_sides(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
-        """Return the items that `list_items` finds only in `after`, and those that it finds only in `before`."""
+        """Return the gained items, which only `after` has, and the lost items, which only `before` has.
+
+        `list_items` lists the items of one definition.
+        """
         old_items = dict.fromkeys(list_items(before) if before else ())
         new_items = dict.fromkeys(list_items(after) if after else ())
         gained = tuple(item for item in new_items if item not in old_items)
@@ -85,6 +88,7 @@ def classify_change(before: RunSpec | None, after: RunSpec | None, *, is_restart
 
 
 def _list_served_routes(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
+    """Return the routes of an app that the ingress would really serve. A pod has no routes."""
     routes = compute_exposure(spec).routes if isinstance(spec, App) else ()
     return filter(ingress.serves, routes)
 
@@ -112,7 +116,8 @@ def _list_vips(spec: RunSpec) -> Iterator[str]:
 
 def _find_changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
     """Yield the persistent volumes that exist before and after the change, and that grow or get another path."""
-    # All three are by the volume's name. `shown_names` has an app's mount paths, or a pod's volume names.
+    # Each of these dicts is keyed by the volume's name. `shown_names` returns the name that users know a volume by: its
+    # mount path in an app, or its volume name in a pod.
     old_paths = shown_names(before)
     old_sizes = defined_sizes(before)
     new_paths = shown_names(after)

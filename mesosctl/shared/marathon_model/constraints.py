@@ -1,8 +1,8 @@
 """Evaluates Marathon's placement constraints, which decide whether an agent may run one more instance of an app.
 
-A constraint has a field, such as `hostname` or an agent's attribute, an operator, and sometimes a value. The rules are
-those in the original Marathon's docs/constraints.md. Marathon places instances by them, and `mesosctl drain` uses them
-to predict which replacements will find a place.
+A constraint such as `["rack", "LIKE", "r1"]` consists of a field, an operator, and sometimes a value. The field is
+`hostname` or an attribute of the agent. The rules follow docs/constraints.md of the original Marathon. Marathon uses
+this module to place instances, and `mesosctl drain` uses it to predict which replacement instances will find an agent.
 """
 
 from __future__ import annotations
@@ -52,9 +52,9 @@ def allows(constraint: Constraint, agent_value: str | None, instance_values: Ite
 
 
 def is_undecided(constraint: Constraint, agent_value: str | None) -> bool:
-    """Return whether the constraint's regular expression cannot be evaluated in time for this value.
+    """Return whether the constraint's regular expression cannot be evaluated in time for `agent_value`.
 
-    The value then does not satisfy the constraint.
+    `allows` returns False in that case.
     """
     if agent_value is None or constraint.operator not in ("LIKE", "UNLIKE"):
         return False
@@ -74,8 +74,9 @@ def _is_same_number(first: str, second: str) -> bool:
 def _is_spread_evenly(agent_value: str, instance_counts: Counter[str | None], min_groups: int) -> bool:
     """Return whether GROUP_BY allows another instance on an agent whose field has the value `agent_value`.
 
-    `instance_counts` counts the existing instances by value. A value without instances is always allowed. Any other is
-    allowed only if no value has fewer instances, and at least `min_groups` values are in use.
+    The instances are grouped by the field's value, such as their rack, and `instance_counts` has the size of each
+    group. Starting a new group is always allowed. An existing group may grow only if no other group is smaller, and at
+    least `min_groups` groups exist.
     """
     group_sizes = [count for group, count in instance_counts.items() if group is not None]
     if not instance_counts[agent_value]:

@@ -1,12 +1,14 @@
 """Decides how the ingress serves apps that have the same label `HAPROXY_DEPLOYMENT_GROUP`, as in a blue-green release.
 
-The ingress is the HAProxy in front of the apps. A "route" is what an app's labels ask it to serve for one of the app's
-ports, and a "claim" is a host name or a service port that a route asks for.
+The ingress is the HAProxy in front of the apps. A "route" describes how the ingress should serve one port of an app,
+and comes from the app's labels. A "claim" is a host name or a service port that a route asks for. A route's "access" is
+its settings for who may reach the tasks, such as authentication and allowed networks.
 
-The apps of a deployment group may make the same claim. But a task must never be reachable with less protection than its
-own labels ask for. So each app keeps its own route, and apps pool their tasks only if their labels give the same
-"access", such as the same authentication and allowed networks. If their access differs, one app gets the claim and the
-other loses it. Marathon and the ingress both use this module, so that they agree.
+Several apps of a deployment group may make the same claim. If their routes have the same access, the apps pool their
+tasks behind that claim. If the access differs, one app gets the claim and the others lose it. Pooling would be unsafe
+in that case: a task must never be reachable with less protection than its own app's labels ask for.
+
+Marathon and the ingress both use this module, so that they agree.
 """
 
 from __future__ import annotations
@@ -23,18 +25,18 @@ _replace = msgspec.structs.replace
 
 
 class GroupMember(NamedTuple):
-    """One route of a deployment group, and what has become of its claims."""
+    """One route of a deployment group, and which of its claims are served by the routes of other apps."""
 
     route: IngressRoute
-    """The route, with the tasks of all apps in the group that give the same access."""
+    """The route, with the pooled tasks of all apps in the group that have the same access."""
     shared: frozenset[IngressClaim] = frozenset()
-    """Its claims that are served by the route of another app with the same access."""
+    """The claims that another app with the same access serves. This route's tasks still get that traffic."""
     lost: tuple[tuple[IngressClaim, str], ...] = ()
-    """Its claims that went to an app with different access, each with that app's id."""
+    """The claims that an app with different access has won, each with that app's id."""
 
     @property
     def own_part(self) -> IngressRoute:
-        """The route without the host names and the port that another member serves."""
+        """The route, without the host names and the port that other members serve."""
         lost_claims = [claim for claim, _holder in self.lost]
         # A claim's name is `host name HOST` or `port PORT`.
         served_by_others = {claim.name for claim in (*self.shared, *lost_claims)}
@@ -49,8 +51,8 @@ class GroupMember(NamedTuple):
 def get_access_settings(route: IngressRoute) -> dict[str, object]:
     """Return the settings that decide who reaches a route's tasks, and how.
 
-    Each key is the end of the name of the label that sets it: `AUTH` stands for `HAPROXY_0_AUTH`, if the route is for
-    the app's first port.
+    Each key is the suffix of the label for that setting. For example, the key `AUTH` stands for the label
+    `HAPROXY_n_AUTH`, where n is the index of the route's port.
     """
     return {
         "GROUP": frozenset(route.groups or [INTERNAL]),
@@ -78,14 +80,15 @@ def list_deployment_groups(app: App) -> set[str]:
 
 
 def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
-    """Yield a `GroupMember` for each route, with the claims within each deployment group decided.
+    """Decide which route serves each claim in each deployment group, and yield a `GroupMember` for each route.
 
     A route outside any deployment group is yielded unchanged.
     """
     groups: dict[object, list[IngressRoute]] = {}
     for route in routes:
         if route.deployment_group:
-            # `owner` consists of the app's parent group in Marathon, the deployment group, and the index of the port.
+            # Routes belong together if they have the same `owner`. That value combines the app's parent group in
+            # Marathon, the deployment group, and the index of the port.
             groups.setdefault(route.owner, []).append(route)
         else:
             yield GroupMember(route)
@@ -109,7 +112,10 @@ def find_new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple
 
 
 def _find_rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
-    """Yield each route of a running app that loses a claim, with its first such claim and the route that gets it."""
+    """Yield a result for each route of a running app that loses a claim to another app.
+
+    The result consists of the losing route, the first claim that it loses, and the route that wins this claim.
+    """
     running = (app for app in apps if app.instances and list_deployment_groups(app))
     routes = {(route.app, route.index): route for app in running for route in compute_exposure(app).routes}
     for member in resolve_members(routes.values()):
@@ -121,8 +127,8 @@ def _find_rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, Ingress
 def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
     """Yield a `GroupMember` for each route of one deployment group.
 
-    Routes with the same access form a pool, and each gets the tasks of the whole pool. A claim goes to the first route
-    that asks for it, in the order of `_split_into_pools`.
+    Routes with the same access form a pool, and each route gets the tasks (`upstreams`) of its whole pool. A claim goes
+    to the first route that asks for it, in the order of `_split_into_pools`.
     """
     holders: dict[IngressClaim, str] = {}
     for pool in _split_into_pools(group):
@@ -132,7 +138,7 @@ def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
         publishes_port = all(route.publishes_port for route in pool)
 
         for route in pool:
-            # The route becomes the holder of each of its claims that has none yet.
+            # This route's app becomes the holder of each claim that has no holder yet.
             claim_holders = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
             yield GroupMember(
                 route=_replace(route, upstreams=upstreams, instances=instances, publishes_port=publishes_port),
@@ -144,9 +150,9 @@ def _resolve_group(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
 
 
 def _split_into_pools(group: Sequence[IngressRoute]) -> list[list[IngressRoute]]:
-    """Split a deployment group into pools of routes that give the same access, each sorted by app id.
+    """Split a deployment group into pools of routes with the same access. Each pool is sorted by app id.
 
-    Pools with instances come first, so that an app that is scaled to 0 cannot take a claim from a running one.
+    Pools with instances come first, so that an app that is scaled to 0 cannot take a claim from a running app.
     """
     pools: dict[tuple[object, ...], list[IngressRoute]] = {}
     for route in sorted(group, key=lambda route: route.app):

@@ -1,11 +1,11 @@
 """Applies requested changes to Marathon's tree of groups, which contains all apps and pods.
 
 An `Edit` is one such change. `TreeDraft` parses and validates edits, and produces the new tree without storing or
-deploying it. All routes of Marathon's API that change the tree use it. So do Marathon's dry run, and the preview that
-mesosctl computes for a Marathon without dry runs.
+deploying anything. Every endpoint of Marathon's API that changes the tree uses `TreeDraft`, and so does Marathon's dry
+run. If a Marathon has no dry run, mesosctl uses `TreeDraft` itself to compute a preview.
 
-A "spec" (`RunSpec`) is the definition of an app or a pod. To "admit" one means to parse its JSON and to check that a
-Marathon with the given settings (`Setup`) accepts it.
+A "spec" (`RunSpec`) is the definition of an app or a pod. The function `admit` parses a spec's JSON, and checks that a
+Marathon with the given settings (`Setup`) accepts the spec.
 """
 
 from __future__ import annotations
@@ -50,12 +50,12 @@ class Edit(NamedTuple):
 
     kind: Literal["app", "pod", "group", "removal", "restart"]
     id: str
-    """The absolute id. It is empty if the definition has none."""
+    """The absolute id. It is empty if the definition has no id."""
     raw: Any = None
     """The definition's JSON, as the client sent it."""
     presence: Presence = Presence.ANY
     is_partial: bool = False
-    """Whether an app keeps the fields that the definition leaves out."""
+    """Whether an existing app keeps its current values for the fields that the definition leaves out."""
 
 
 class StoredVersions(Protocol):
@@ -73,9 +73,10 @@ def read_id(raw: object) -> str:
 
 
 def split_into_requests(change: Change) -> Iterator[list[Edit]]:
-    """Yield the edits of a change, with one list for each API request that would make it, in their order.
+    """Split a change into the API requests that would carry it out, and yield each request's edits, in order.
 
-    A `Change` is everything that one command wants to do. Its jobs are left out, because they are not in the tree.
+    A `Change` is everything that one mesosctl command wants to do. It may also include jobs, which are skipped here
+    because jobs are not in the tree.
     """
     presence = Presence.NEW if change.create_only else Presence.ANY
     for raw in change.groups:
@@ -91,9 +92,9 @@ def split_into_requests(change: Change) -> Iterator[list[Edit]]:
 
 
 class TreeDraft:
-    """A tree of groups to which the edits of one request are applied.
+    """A working copy of the tree of groups. The edits of one request are applied to it.
 
-    These edits must all be of the same kind. An edit that is refused leaves the draft as it was.
+    All edits of a draft must have the same `Edit.kind`. An edit that is refused leaves the draft as it was.
     """
 
     def __init__(
@@ -104,13 +105,17 @@ class TreeDraft:
         self._versions = versions
         self._max_apps = max_apps
         self._pending_specs: dict[str, RunSpec] = {}
-        """The apps and pods that are not in `_root` yet. They are inserted together, so that many take linear time."""
+        """The apps and pods that are not in `_root` yet.
+
+        Each insertion copies part of the immutable tree, so inserting them one by one would take quadratic time. `tree`
+        inserts them all at once.
+        """
         self._pending_groups: set[str] = set()
         """The ids of the groups that contain a pending app or pod."""
         self._removed: set[str] = set()
-        """The ids that are still to be removed from `_root`. They too are removed all at once."""
+        """The ids that are not removed from `_root` yet. For the same reason, `tree` removes them all at once."""
         self.written: list[RunSpec] = []
-        """The apps and pods that have resulted from the edits, in their order."""
+        """The apps and pods that the edits have created or updated, in the order of the edits."""
 
     @property
     def tree(self) -> Group:
@@ -124,9 +129,9 @@ class TreeDraft:
         return self._root
 
     def apply(self, edit: Edit) -> None:
-        """Validate an edit and apply it to the draft. Raise ModelError if it is refused.
+        """Validate an edit and apply it to the draft. Raise ModelError if the edit is refused.
 
-        A restart changes nothing in the tree, so it is only checked that the app exists.
+        A restart changes nothing in the tree, so this method only checks that the app exists.
         """
         match edit.kind:
             case "app":
@@ -143,9 +148,10 @@ class TreeDraft:
                 raise _make_not_found_error("App", edit.id)
 
     def _admit_app(self, edit: Edit) -> App:
-        """Return the app that an edit results in.
+        """Return the validated app that an edit results in.
 
-        That is a stored earlier version, an update of the existing app, or a new app.
+        JSON with only `id` and `version` is a rollback, and gives that stored version. Any other JSON updates the
+        existing app, or creates a new app.
         """
         raw = edit.raw
         old = self._find_spec(edit.id)
@@ -173,10 +179,10 @@ class TreeDraft:
         return pod
 
     def _put_spec(self, spec: RunSpec, presence: Presence) -> None:
-        """Add an app or a pod to the draft, or replace it.
+        """Add an app or a pod to the draft, or replace the existing definition.
 
-        Raise RefusedEdit if its id is taken, or if a new app would exceed `--max_apps`. An id is taken if it belongs to
-        a group, or to a pod when this is an app or the reverse, or to anything at all when `presence` is NEW.
+        Raise RefusedEdit if a new app would exceed `--max_apps`, or if the id is taken. An app can only replace an app,
+        and a pod can only replace a pod. If `presence` is NEW, the id must not exist at all.
         """
         old = self._find_spec(spec.id)
         if old is not None and (presence is Presence.NEW or type(old) is not type(spec)):

@@ -1,7 +1,8 @@
-"""The errors with which Marathon refuses a definition or a change, and the JSON in which clients get them.
+"""The errors that Marathon raises to refuse a definition or a change, and their JSON form for clients.
 
-Each error carries one or more `Violation` objects, which say where the problem is and how to fix it. The JSON follows
-the examples in Marathon's RAML, docs/rest-api/public/api/v2/groups.raml.
+Each error carries one or more `Violation` objects, which say where the problem is and how to fix it. Each error also
+has a `Code`, which a dry run reports as the category of the problem. The JSON follows the examples in Marathon's API
+specification (RAML), docs/rest-api/public/api/v2/groups.raml.
 """
 
 from __future__ import annotations
@@ -18,11 +19,11 @@ class Violation(msgspec.Struct, frozen=True, order=True):
     """The place, such as `/container/docker/image` or `/healthChecks(0)/path`. `/` is the whole definition."""
     message: str
     code: str = ""
-    """The `Code` under which a dry run reports it, if that differs from the code of the error that carries it."""
+    """This violation's own `Code`. If it is empty, a dry run reports the code of the enclosing error."""
     fix: str = ""
     """What to do, if the message does not say so."""
     id: str = ""
-    """The id of the app, pod or group that breaks the rule. It is set only by checks of several definitions at once."""
+    """The id of the app, pod or group that breaks the rule. Only checks that cover several definitions set it."""
 
     @property
     def text(self) -> str:
@@ -35,7 +36,7 @@ class ModelError(Exception):
     status: int
     """The status of the HTTP response."""
     code: Code
-    """The kind of refusal, under which a dry run reports the error."""
+    """The category of the refusal, which a dry run reports."""
     violations: tuple[Violation, ...]
 
     def body(self) -> dict[str, object]:

@@ -1,12 +1,13 @@
-"""Tables that say how Marathon treats each field of an app, a pod or a group, and which size limits apply to it.
+"""Tables that say how Marathon treats each field of an app, a pod or a group, and which size limits apply.
 
 Each field has a "treatment": it is implemented, read-only, ignored for a stated reason, or refused. So no field is
 accepted and then silently dropped. The tables cover the fields of Marathon 1.5 to 1.11. The module `admission` applies
-them, and docs/reference/fields.md is generated from them. The size limits are in the second half of the file.
+the tables, and the reference page docs/reference/fields.md is generated from them. The size limits are in the second
+half of the file.
 
-A field is given by its path, such as `container.volumes.mode`. Dots separate the levels, a list adds no level, and `*`
-stands for a name that the user chooses. A treatment other than `Implemented` also applies to all fields below that
-path.
+A field is given by its path, with dots between the levels. A path has no list indexes: `container.volumes.mode` is the
+`mode` of every item in the list `volumes`. `*` stands for a name that the user chooses. A treatment other than
+`Implemented` also applies to all fields below that path.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ class Implemented:
 
     note: str = ""
     becomes: str = ""
-    """If this is a field of older Marathon releases: the path of the current field to which it is converted."""
+    """For a field of older Marathon releases: the path of the current field that it is converted to."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,14 +63,14 @@ Table = dict[str, Treatment]
 
 
 def _mark_implemented(names: str, below: str = "") -> Table:
-    """Return an `Implemented` entry for each of the space-separated `names`, which are fields of the path `below`."""
+    """Return an `Implemented` entry for each of the space-separated `names`. `below` is the path of their parent."""
     return {f"{below}.{name}" if below else name: Implemented() for name in names.split()}
 
 
 def _mark_legacy(names: str, below: str, becomes: str) -> Table:
-    """Return entries for fields that older Marathon releases had under the path `below`.
+    """Return entries for the space-separated `names`, which older Marathon releases had under the path `below`.
 
-    Their current path begins with `becomes` instead.
+    These fields are converted to fields of the same names under the path `becomes`.
     """
     return {f"{below}.{name}": Implemented(becomes=f"{becomes}.{name}") for name in names.split()}
 
@@ -139,7 +140,7 @@ APP: Table = {
     **_mark_legacy("labels.*", "ipAddress", "networks"),
     "ipAddress.discovery.ports.number": Implemented(becomes="container.portMappings.containerPort"),
     **_mark_legacy("name protocol labels.*", "ipAddress.discovery.ports", "container.portMappings"),
-    # Fields that are read-only, ignored or refused, and those for secrets.
+    # Fields that are read-only, ignored or refused, and the fields for secrets.
     **dict.fromkeys(("versionInfo", "deployments", "readinessCheckResults", "lastTaskFailure"), ReadOnly()),
     **dict.fromkeys(("tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy"), ReadOnly()),
     **dict.fromkeys(("taskStats", "tasksStats", "diagnosis"), ReadOnly()),
@@ -272,7 +273,10 @@ TOTAL_DEPENDENCIES = InputLimit(
     "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
 )
 SHORTEST_PATTERN = 32
-"""A shorter regular expression counts as this many characters in `TOTAL_PATTERNS`, because each has a fixed cost."""
+"""The minimum length that a regular expression counts as in `TOTAL_PATTERNS`.
+
+Even a very short expression costs some time and memory to compile.
+"""
 TOTAL_PATTERNS = InputLimit(
     "total_patterns",
     100_000,
@@ -287,10 +291,11 @@ TOTAL_JOB_RUNS = InputLimit(
 TOTAL_SECRETS = InputLimit("total_secrets", 5000, LimitUnit.ITEMS, "All secrets.")
 
 LimitTable = dict[InputLimit, str]
-"""For each limit, the space-separated paths of the fields that it applies to, in the stored form of a definition.
+"""Maps each limit to the space-separated paths of the fields that it applies to.
 
-If a field is a list, the limit's unit decides whether it limits the number of entries or the length of each string.
-Names that the user chooses (`*`) are limited by `NAME_LENGTH`.
+The paths refer to a definition as it is stored, after older notations have been converted. If a field is a list of
+strings, a limit in ITEMS applies to the number of entries, and a limit in CHARACTERS applies to each string. Names that
+the user chooses (`*`) are limited by `NAME_LENGTH`.
 """
 
 
@@ -387,7 +392,7 @@ _JOB_LIMITS: LimitTable = {
 }
 
 _GROUP_LIMITS: LimitTable = {LIST_LENGTH: "dependencies", NAME_LENGTH: "id dependencies"}
-"""The limits of a group's own fields. The apps, pods and groups in it count towards the `TOTAL_` limits."""
+"""The limits of a group's own fields. The apps, pods and subgroups in a group count towards the `TOTAL_` limits."""
 
 LIMIT_TABLES: dict[str, LimitTable] = {
     "app": _APP_LIMITS,

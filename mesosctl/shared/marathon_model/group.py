@@ -19,7 +19,7 @@ from mesosctl.shared.marathon_model.pod import Pod
 ROOT = "/"
 _Item = TypeVar("_Item")
 RunSpec: TypeAlias = App | Pod
-"""An app or a pod, that is, a definition of which Marathon runs instances."""
+"""The definition of an app or a pod. Marathon runs instances of these."""
 _replace = msgspec.structs.replace
 _NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
 
@@ -135,7 +135,7 @@ def find_pod(root: Group, id: str) -> Pod | None:
 
 
 def put(root: Group, item: App | Pod | Group) -> Group:
-    """Return the tree with this app, pod or group added, or replaced if it exists.
+    """Return the tree with this app, pod or group added, or replaced if its id exists already.
 
     Missing parent groups are created.
     """
@@ -184,8 +184,8 @@ def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
 def find_touched_specs(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
     """Return the old and the new definition of each app and pod that may differ between two trees, by id.
 
-    None stands for a definition that is missing from that tree. Definitions are compared by identity, so the two of a
-    pair may still be equal.
+    None stands for a definition that is missing from that tree. A definition is skipped only if both trees have the
+    very same object. So the old and the new definition in a result may still be equal.
     """
     before, after = dict(_find_unshared_specs(old, new)), dict(_find_unshared_specs(new, old))
     return {id: (before.get(id), after.get(id)) for id in sorted(before.keys() | after.keys())}
@@ -233,15 +233,15 @@ def _without(items: dict[str, _Item], ids: set[str]) -> dict[str, _Item]:
     return {id: item for id, item in items.items() if id not in ids}
 
 
-# Dependencies. If a group depends on something, so does everything in the group. To depend on a group means to depend
-# on everything in it. Pods cannot declare dependencies of their own.
+# Dependencies. Everything in a group inherits the group's dependencies. To depend on a group means to depend on
+# everything in that group. Pods cannot declare dependencies of their own.
 
 
 def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
     """Return, for each app and pod, the ids of the apps and pods that it must wait for.
 
-    This includes the dependencies that it inherits from its groups. A dependency on a group is expanded to everything
-    in that group. Unknown ids are ignored, as in the original Marathon.
+    Dependencies that are inherited from enclosing groups are included. A dependency on a group is expanded to
+    everything in that group. Unknown ids are ignored, as in the original Marathon.
     """
     declared_by_id = {id: frozenset(app.dependencies) for id, app in collect_apps(root).items()}
     declared_by_id.update((id, frozenset()) for id in collect_pods(root))
@@ -250,7 +250,8 @@ def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
             for id in (*collect_apps(group), *collect_pods(group)):
                 declared_by_id[id] |= frozenset(group.dependencies)
 
-    # A target is an id on which a dependency is declared. Expand each target, and each distinct set of them, only once.
+    # A "target" is an id in a list of `dependencies`. Many apps have the same targets. To save time, expand each target
+    # to its apps and pods only once, and also each distinct set of targets.
     all_targets = {target for targets in declared_by_id.values() for target in targets}
     members = {target: _expand_dependency(root, target) for target in all_targets}
     expanded = {
@@ -263,8 +264,8 @@ def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
     """Return the ids of all apps and pods in batches, in the order in which they must be deployed.
 
-    The members of one batch may be deployed together. Apps that are in a dependency cycle, or wait for one, are left
-    out. `find_dependency_cycle` reports the cycles.
+    The members of one batch may be deployed together. An app is left out if it is in a dependency cycle, or depends on
+    an app in a cycle. `find_dependency_cycle` reports the cycles.
     """
     if not _has_dependencies(root):
         ids = tuple(collect_run_specs(root))
@@ -281,7 +282,8 @@ def find_dependency_cycle(root: Group) -> list[str]:
     startable = {id for batch in _sort_topologically(waits_for) for id in batch}
     stuck = {id: waits_for[id] - startable for id in waits_for.keys() - startable}
 
-    # Drop the apps that merely wait for a cycle without being part of it.
+    # Drop the apps that merely wait for a cycle without being part of it. No stuck app waits for such an app, whereas
+    # every app in a cycle is waited for.
     while not_waited_for := stuck.keys() - {other for others in stuck.values() for other in others}:
         stuck = {id: others for id, others in stuck.items() if id not in not_waited_for}
     return sorted(stuck)
@@ -295,7 +297,7 @@ def _has_dependencies(root: Group) -> bool:
 def _sort_topologically(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
     """Return the ids in batches, so that each id comes in a later batch than all ids that it waits for.
 
-    This is Kahn's algorithm. Ids that are in a cycle, or wait for one, never become ready and are left out.
+    This is Kahn's algorithm. Ids that are in a cycle, or depend on a cycle, never become ready and are left out.
     """
     unmet_counts = {id: len(others) for id, others in waits_for.items()}
     followers: dict[str, list[str]] = {}

@@ -1,12 +1,12 @@
-"""Parses the JSON with which clients define groups and pods, or update groups.
+"""Parses the JSON that clients send to define groups and pods, or to update groups.
 
 In an update of a group, a list such as `apps` replaces the current list, and a list that is left out stays as it is.
 Each app in a list is a whole definition, not a partial update. Ids are relative to the group. These rules come from the
 original Marathon's RAML (types/group.raml) and its docs/application-groups.md.
 
 A "form" is a struct that holds the JSON as the client sent it, with None for what was left out. JSON of the wrong shape
-raises InvalidJson, and values that break a rule raise ValidationError. `admit` parses an app or a pod, and checks that
-a Marathon with the given settings (`Setup`) accepts it.
+raises InvalidJson, and values that break a rule raise ValidationError. The imported function `admit` parses an app or a
+pod, and checks that a Marathon with the given settings (`Setup`) accepts the result.
 """
 
 from __future__ import annotations
@@ -41,7 +41,10 @@ class _SchedulingForm(msgspec.Struct, frozen=True):
 
 
 class _DelayForm(msgspec.Struct, frozen=True):
-    """Only the `maxLaunchDelay` of a pod. Unlike `Pod`, this form shows whether the client has set it."""
+    """A form with only a pod's `maxLaunchDelay`.
+
+    `Pod` fills in a default for that field, so only this form shows whether the client has set the field.
+    """
 
     scheduling: _SchedulingForm = _SchedulingForm()
 
@@ -71,9 +74,9 @@ def parse_group(raw: object, *, base: str = ROOT, setup: Setup | None = None) ->
 
 
 def parse_rollback_version(raw: object) -> str | None:
-    """Return the version to which an update rolls a group back, or None if the update is not a rollback.
+    """Return the version that an update rolls a group back to, or None if the update is not a rollback.
 
-    Raise InvalidJson if the JSON cannot be read, and ValidationError if `version` comes with any field but `id`.
+    Raise InvalidJson if the JSON cannot be read. Raise ValidationError if `version` comes with any field but `id`.
     """
     form = read(raw, GroupForm)
     if form.version is not None and form != GroupForm(id=form.id, version=form.version):
@@ -82,11 +85,11 @@ def parse_rollback_version(raw: object) -> str | None:
 
 
 def update_group(root: Group, id: str, raw: object, *, setup: Setup | None = None) -> Group:
-    """Return the tree after applying the update `raw` to the group `id`, which is created if it does not exist.
+    """Return the tree after applying the update `raw` to the group `id`. The group is created if it does not exist.
 
-    An update with `scaleBy` multiplies the instances of all apps in the group, and changes nothing else. The field
-    `version` is not handled here, because a rollback needs the stored versions. Raise InvalidJson or ValidationError if
-    the update is wrong.
+    An update with `scaleBy` multiplies the instances of all apps in the group, and changes nothing else. A rollback
+    (the field `version`) needs the stored versions, so the caller must handle it. Raise InvalidJson or ValidationError
+    if the update is wrong.
     """
     form = read(raw, GroupForm)
     old = find_group(root, id)
@@ -120,7 +123,8 @@ def scale_group(group: Group, factor: float) -> Group:
 def _apply_form(old: Group, form: GroupForm, setup: Setup) -> Group:
     """Return the group `old` with the apps, subgroups and dependencies that the form sets.
 
-    Pods in the form are only checked to be unchanged. All violations are collected and raised in one ValidationError.
+    A form cannot change pods. It may list them, but only as they already are. All violations are collected and raised
+    in one ValidationError.
     """
     violations = [*id_violations(old.id)] if old.id != ROOT else []
     violations += find_refused_fields("group", {"enforceRole": form.enforceRole}, setup)
@@ -164,8 +168,8 @@ def _parse_member_app(group: Group, raw: Json, setup: Setup) -> App:
 def _require_unchanged_pod(group: Group, raw: Json, setup: Setup) -> None:
     """Raise ValidationError unless this entry of a group's `pods` matches a pod that the group already has.
 
-    When Marathon shows a group, it lists the pods, or their statuses with the definition under `spec`. Clients may send
-    that JSON back, but cannot create or change pods that way.
+    A client may fetch a group's JSON, edit it and send it back, and that JSON includes the pods. So unchanged pods are
+    accepted. An entry is either a pod's definition, or a pod's status with the definition under the key `spec`.
     """
     spec = raw.get("spec", raw)
     old = group.pods.get(make_absolute(str(raw.get("id")), group.id))
@@ -200,7 +204,8 @@ def _parse_items(
     """Call `parse_item` on each entry of the list at `path`, and return the results for the valid entries.
 
     The violations of invalid entries are appended to `violations`. If any entries cannot be read at all, one
-    InvalidJson is raised for all of them. In both cases the paths include the entry's position, as in `/apps(2)/id`.
+    InvalidJson is raised for all of them. The path of each reported problem includes the entry's position, as in
+    `/apps(2)/id`.
     """
     parsed = []
     unreadable: list[Violation] = []
@@ -225,11 +230,13 @@ def _prefix_violation_path(violation: Violation, path: str) -> Violation:
 
 
 def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None, old: Pod | None = None) -> Pod:
-    """Return the pod that the JSON defines, with its defaults filled in. Raise InvalidJson if it cannot be read.
+    """Return the pod that the JSON defines, with its defaults filled in. Raise InvalidJson if the JSON cannot be read.
 
-    A relative id is resolved against the group `base`. Container networks without a name get `network_name`. `old` is
-    the pod that this one replaces, if any. Its `maxLaunchDelay` is kept unless the JSON sets one, so that a changed
-    default does not restart the pod.
+    A relative id is resolved against the group `base`. Container networks without a name get `network_name`.
+
+    `old` is the stored pod that is being replaced, if any. If the JSON does not set `maxLaunchDelay`, the value of
+    `old` is kept. The default of that field has changed between releases, and applying the new default would restart
+    the pod.
     """
     # Only Marathon sets `versionInfo`, so what the client has sent is dropped.
     pod_fields = {name: value for name, value in raw.items() if name != "versionInfo"} if isinstance(raw, dict) else raw
@@ -243,7 +250,7 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
         needs_name = network.mode == "container" and not network.name
         networks.append(_replace(network, name=network_name) if needs_name else network)
 
-    # A resident pod has persistent volumes.
+    # "Resident" means that the pod has persistent volumes.
     if pod.resident:
         pod = _replace(pod, scheduling=_apply_resident_defaults(pod.scheduling))
 
@@ -258,7 +265,7 @@ def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None,
 
 
 def _apply_resident_defaults(scheduling: Scheduling) -> Scheduling:
-    """Replace the ordinary defaults of `scheduling` by those for pods with persistent volumes."""
+    """Replace the ordinary default strategies in `scheduling` by the defaults for pods with persistent volumes."""
     if scheduling.unreachableStrategy == UnreachableStrategy():
         scheduling = _replace(scheduling, unreachableStrategy="disabled")
     if scheduling.upgrade == UpgradeStrategy():
@@ -272,5 +279,5 @@ def _normalize_container(container: PodContainer, bridged: bool) -> PodContainer
 
 
 def _normalize_endpoint(endpoint: PodEndpoint, bridged: bool) -> PodEndpoint:
-    """Give an endpoint on a bridge network the host port 0, which means any free port, if it has none."""
+    """If an endpoint on a bridge network has no host port, give it the host port 0, which means any free port."""
     return _replace(endpoint, hostPort=0) if bridged and endpoint.hostPort is None else endpoint
