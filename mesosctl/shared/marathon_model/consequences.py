@@ -42,7 +42,7 @@ def compute_consequences(
     spec = after or before
     assert spec is not None
 
-    def compare_sides(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
+    def compare(list_items: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
         """Return the gained items, which only `after` has, and the lost items, which only `before` has.
 
         `list_items` lists the items of one definition.
@@ -64,12 +64,12 @@ def compute_consequences(
         instances_before=instances_before,
         instances_after=instances_after,
         restarts=min(instances_before, instances_after) if action in ("replace", "restart") else 0,
-        urls=compare_sides(lambda side: _list_urls(side, ingress)) if ingress else GainedAndLost(),
-        ports=compare_sides(lambda side: _list_service_ports(side, ingress)) if ingress else GainedAndLost(),
-        names=compare_sides(_list_dns_names) if services.has_names else GainedAndLost(),
-        vips=compare_sides(_list_vips) if services.has_names else GainedAndLost(),
-        # `defined_sizes` returns a dict by the volume's name, so this compares the names.
-        volumes=compare_sides(defined_sizes),
+        urls=compare(lambda definition: _list_urls(definition, ingress)) if ingress else GainedAndLost(),
+        ports=compare(lambda definition: _list_service_ports(definition, ingress)) if ingress else GainedAndLost(),
+        names=compare(_list_dns_names) if services.has_names else GainedAndLost(),
+        vips=compare(_list_vips) if services.has_names else GainedAndLost(),
+        # `defined_sizes` maps each persistent volume's name to its size, so this compares the volumes' names.
+        volumes=compare(defined_sizes),
         changed_volumes=tuple(_find_changed_volumes(before, after)) if before and after else (),
     )
 

@@ -253,12 +253,12 @@ def resolve_dependencies(root: Group) -> dict[str, frozenset[str]]:
     # A "target" is an id in a list of `dependencies`. Many apps have the same targets. To save time, expand each target
     # to its apps and pods only once, and also each distinct set of targets.
     all_targets = {target for targets in declared_by_id.values() for target in targets}
-    members = {target: _expand_dependency(root, target) for target in all_targets}
-    expanded = {
-        targets: frozenset(member for target in targets for member in members[target])
+    members_by_target = {target: _expand_dependency(root, target) for target in all_targets}
+    members_by_target_set = {
+        targets: frozenset(member for target in targets for member in members_by_target[target])
         for targets in set(declared_by_id.values())
     }
-    return {id: expanded[targets] for id, targets in declared_by_id.items()}
+    return {id: members_by_target_set[targets] for id, targets in declared_by_id.items()}
 
 
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
@@ -300,20 +300,20 @@ def _sort_topologically(waits_for: dict[str, frozenset[str]]) -> list[tuple[str,
     This is Kahn's algorithm. Ids that are in a cycle, or depend on a cycle, never become ready and are left out.
     """
     unmet_counts = {id: len(others) for id, others in waits_for.items()}
-    followers: dict[str, list[str]] = {}
+    dependents: dict[str, list[str]] = {}
     for id, others in waits_for.items():
         for other in others:
-            followers.setdefault(other, []).append(id)
+            dependents.setdefault(other, []).append(id)
 
     order = []
     ready = tuple(id for id, count in unmet_counts.items() if not count)
     while ready:
         order.append(ready)
         freed = []
-        for follower in (follower for id in ready for follower in followers.get(id, ())):
-            unmet_counts[follower] -= 1
-            if not unmet_counts[follower]:
-                freed.append(follower)
+        for dependent in (dependent for id in ready for dependent in dependents.get(id, ())):
+            unmet_counts[dependent] -= 1
+            if not unmet_counts[dependent]:
+                freed.append(dependent)
         ready = tuple(freed)
     return order
 
