@@ -1,7 +1,8 @@
 """Opens the connection back to a libmesos driver that has sent a message.
 
-In libprocess, the drivers' protocol, a reply does not travel on the connection of the request. A master or an agent
-must connect to the address that the sender gave.
+A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. Its protocol is
+called libprocess. In libprocess, a reply does not travel on the connection of the request. Instead, a master or an
+agent must connect to the address in the message, which has the form `id@ip:port`.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ class Dialer:
     def __init__(self, advertised: str | None = None, tls: Client | None = None) -> None:
         """Remember how to connect.
 
-        `advertised` is the ip:port that this program gives as its own. By default it is the address at which the
-        message arrived. `tls` is used for senders that used TLS themselves.
+        `advertised` is the ip:port that this server puts into its messages as the sender's address. The default is the
+        local address at which the driver's message arrived. `tls` is used if the driver's message came over TLS.
         """
         self._advertised = advertised
         self._tls = tls
@@ -35,9 +36,9 @@ class Dialer:
     ) -> Link:
         """Connect to the sender of `message`, and return the link. Raises OSError with advice for the user.
 
-        `process` is the libprocess id to send from, by default the id that the message was addressed to. `hostname` is
-        the sender's host name, for checking its certificate. `ended` is called once, when either side has ended the
-        connection.
+        `process` is the `id` in this server's own libprocess address. The default is the id that the message was
+        addressed to. `hostname` is the sender's host name, for checking its certificate. The callback `ended` is called
+        once, when either side has closed the connection.
         """
         # `message.reached` is the local address and port at which the message arrived.
         own_id = process or message.receiver

@@ -1,9 +1,12 @@
-"""Reads the libprocess messages that libmesos' drivers send to the HTTP port of a master or an agent.
+"""Reads the messages that libmesos' drivers send to the HTTP port of a master or an agent.
 
-These messages are HTTP requests, but an ordinary HTTP server would lose some: a sender does not wait for responses, and
-may close the connection right after its last message. So `FirstLine` looks at the first line of each connection. If
-that line begins a libprocess message, an `Inbox` reads the connection to its end. Otherwise the HTTP server gets the
-connection.
+A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. Its protocol is
+called libprocess.
+
+A libprocess message is an HTTP request, but an ordinary HTTP server would lose some messages. The sender does not wait
+for responses, and may close the connection right after its last message. So `FirstLine` looks at the first line of each
+connection. If that line begins a libprocess message, an `Inbox` reads the connection to its end. Otherwise the HTTP
+server gets the connection.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ MAX_BODY_BYTES = 32 * 2**20
 MAX_HEAD_BYTES = 16 * 2**10
 _MAX_LINE_BYTES = 1024
 _MAX_WAITING_MESSAGES = 1000
-"""Reading pauses when more messages than this, or more than MAX_BODY_BYTES, wait to be handled on a connection."""
+"""Reading from a connection pauses when its unhandled messages exceed this number, or exceed MAX_BODY_BYTES in size."""
 _FIRST_LINE = re.compile(rb"POST /[^/ ]+/mesos\.[\w.]+ HTTP/1\.[01]\r?\n")
 _MESSAGE_START = b"POST /"
 _USER_AGENT_PREFIX = "libprocess/"
@@ -40,17 +43,18 @@ class Incoming(msgspec.Struct, frozen=True):
     """A received message, whose body is not decoded yet."""
 
     sender: Pid
+    """The sender's libprocess address, `id@ip:port`, as the message states it."""
     receiver: str
     """The libprocess id to which the message is addressed."""
     name: str
     """The message's type, such as `mesos.internal.PingSlaveMessage`."""
     body: bytes
     peer: str
-    """The IP address that the message came from, which may differ from the one in `sender`."""
+    """The IP address that the connection really came from. It may differ from the address in `sender`."""
     reached: tuple[str, int]
-    """The address at which the sender reached this program."""
+    """The local address and port at which the message arrived."""
     secure: bool
-    """Whether it came over TLS."""
+    """Whether the message came over TLS."""
 
 
 Receive = Callable[[Incoming], Awaitable[bool | None]]
@@ -68,7 +72,7 @@ class Admission(Protocol):
         ...
 
     def trust(self, transport: asyncio.BaseTransport | None) -> None:
-        """Lift the limits for unauthenticated connections from a connection."""
+        """Free a connection from the limits that apply to unauthenticated connections."""
         ...
 
 
@@ -120,8 +124,8 @@ class Inbox(asyncio.Protocol):
     def __init__(self, receive: Receive, trust: Callable[[], None] = lambda: None) -> None:
         """Create the protocol.
 
-        `trust` is called when the sender has authenticated. It lifts the server's limits on unauthenticated
-        connections.
+        `receive` handles each message. The callback `trust` is called once the sender has authenticated, so that the
+        server stops limiting the connection.
         """
         self._trust = trust
         self._receive = receive

@@ -1,6 +1,10 @@
-"""The outgoing connection over which a master or an agent sends libprocess messages to a libmesos driver.
+"""The outgoing connection from a master or an agent to a libmesos driver.
 
-Messages travel in one direction only. The driver's own messages arrive on another connection (see `inbox`).
+A driver is the part of Apache's C++ library through which older schedulers and executors talk to Mesos. In its
+protocol, libprocess, each message is an HTTP request, and each party has an address (a `Pid`) of the form `id@ip:port`.
+
+Messages travel over a connection in one direction only. The driver's own messages arrive on another connection, which
+the module `inbox` reads.
 """
 
 from __future__ import annotations
@@ -25,12 +29,13 @@ MAX_CLOSING_SECONDS = 60.0
 
 
 class Link(asyncio.Protocol):
-    """A long-lived connection to `peer`. When it ends, the peer is considered gone."""
+    """A long-lived connection to the driver at `peer`. When the connection ends, the driver is considered gone."""
 
     def __init__(self, peer: Pid, own: str, ended: Callable[[], None]) -> None:
         """Create the protocol.
 
-        `own` is the libprocess address to send from. `ended` is called once, when either side has ended the connection.
+        `own` is this server's libprocess address, which is sent as the sender of each message. The callback `ended` is
+        called once, when either side has closed the connection.
         """
         self.peer = peer
         self.own = own
@@ -63,7 +68,7 @@ class Link(asyncio.Protocol):
         self.send_encoded(full_name(message), encode(message, MediaType.PROTOBUF))
 
     def send_encoded(self, name: str, body: bytes) -> None:
-        """Send a message that is already encoded. If the peer has stopped reading, disconnect it instead."""
+        """Send a message that is already encoded. If the peer has stopped reading, cut the connection instead."""
         transport = self._transport
         if transport is None or transport.is_closing():
             return
@@ -89,7 +94,7 @@ async def connect(
 ) -> Link:
     """Open a link to `peer`. Raises OSError with the reason if that fails.
 
-    With `tls`, `name` is the name that the peer's certificate must have. `Link` explains `own` and `ended`.
+    With `tls`, the peer's certificate must be valid for `certificate_name`. `Link` explains `own` and `ended`.
     """
     try:
         async with asyncio.timeout(CONNECT_SECONDS):
@@ -117,6 +122,6 @@ def encode_request(receiver: str, sender: str, name: str, body: bytes) -> bytes:
     ]
     if not body:
         return "\r\n".join([*lines, "", ""]).encode()
-    # As libprocess does, send the body as one HTTP chunk, followed by the empty chunk that ends it.
+    # As libprocess does, send the body as one HTTP chunk. An empty chunk then marks the end of the body.
     lines += ["Transfer-Encoding: chunked", "", f"{len(body):x}", ""]
     return b"".join(("\r\n".join(lines).encode(), body, b"\r\n0\r\n\r\n"))

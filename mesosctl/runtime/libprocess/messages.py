@@ -1,8 +1,8 @@
 """The protobuf messages that libmesos' scheduler and executor drivers exchange with masters and agents.
 
-Only the messages that Mesos' HTTP APIs do not have are defined here. The number in each annotation is the protobuf
-field number. Field numbers and class names must match those of libmesos, because a message's class name is its type on
-the wire. A `pid` is a libprocess address, `id@ip:port`.
+This module defines only the messages that are not also part of Mesos' HTTP APIs. The number in each annotation is the
+protobuf field number. Field numbers must be the same as in libmesos. So must the class names, because a message's class
+name is sent as its type. A `pid` is the address of a driver, master or agent, in the form `id@ip:port`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ def full_name(message: WireMessage) -> str:
 
 
 class SubscribeCall(WireMessage):
-    """The fields of a scheduler's `Call` that are needed for SUBSCRIBE, where drivers differ from the HTTP API."""
+    """A scheduler's SUBSCRIBE call as a driver sends it. Unlike the HTTP API's `Call`, it has the field `force`."""
 
     class Subscribe(WireMessage):
         framework_info: Annotated[FrameworkInfo, 1]
@@ -67,7 +67,7 @@ class FrameworkReregisteredMessage(WireMessage):
 class ResourceOffersMessage(WireMessage):
     offers: Annotated[tuple[Offer, ...], 1] = ()
     pids: Annotated[tuple[str, ...], 2] = ()
-    """For each offer, the address to which the driver sends messages for the executors on that agent."""
+    """For each offer, the address of its agent. The driver sends messages for the agent's executors there."""
 
 
 class RescindResourceOfferMessage(WireMessage):
@@ -77,7 +77,7 @@ class RescindResourceOfferMessage(WireMessage):
 class StatusUpdateMessage(WireMessage):
     update: Annotated[StatusUpdateContent, 1]
     pid: Annotated[str | None, 2] = None
-    """The address for the acknowledgement. Not set if the update needs none."""
+    """The address for the acknowledgement. Not set if the update needs no acknowledgement."""
 
 
 class ExecutorToFrameworkMessage(WireMessage):
@@ -177,7 +177,7 @@ class LaunchTasksMessage(WireMessage):
 
 
 class KillTaskMessage(WireMessage):
-    """Asks for a task to be killed. A scheduler sends it to the master, and an agent to an executor."""
+    """Asks for a task to be killed. A scheduler sends this to the master, and an agent sends it to an executor."""
 
     framework_id: Annotated[FrameworkID, 1]
     task_id: Annotated[TaskID, 2]

@@ -37,9 +37,10 @@ _NICKNAMES = {
 
 
 def normalize_schedule(schedule: JobSchedule) -> JobSchedule:
-    """Return the schedule in the form that is stored, which earlier releases can also read.
+    """Return the schedule in the form that is stored.
 
-    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`.
+    A nickname such as `@daily` becomes five fields, and the time zone `Z` becomes `UTC`. Earlier releases of this
+    Marathon know neither, and must be able to read the stored schedule after a downgrade.
     """
     line = _NICKNAMES.get(schedule.cron.strip().lower(), schedule.cron)
     return replace(schedule, cron=line, timezone="UTC" if schedule.timezone == "Z" else schedule.timezone)
@@ -56,7 +57,10 @@ def times_until(schedule: JobSchedule, until: float) -> Iterator[float]:
 
 
 def find_violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
-    """Yield the errors that make a normalized schedule unusable. `path` is its position in the job's definition."""
+    """Yield the errors that make a normalized schedule unusable.
+
+    `path` is the schedule's position in the job's JSON, for the error messages.
+    """
     if schedule.timezone not in _load_zone_names():
         yield Violation(f"{path}/timezone", "is not a known time zone", fix=_suggest_zone(schedule.timezone))
     elif problem := _find_line_problem(schedule, now):
@@ -68,7 +72,7 @@ def find_warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Viol
 
     Each warning lists the next few runs.
     """
-    # Each ambiguity is paired with the field of the schedule that it is about.
+    # Pair each ambiguity with the name of the schedule's field that causes it.
     ambiguities = [("cron", ambiguity) for ambiguity in find_ambiguities(schedule.cron)]
     if ambiguity := find_zone_ambiguity(schedule.timezone):
         ambiguities.append(("timezone", ambiguity))
@@ -103,6 +107,7 @@ def _suggest_zone(zone: str) -> str:
     """Return advice for an unknown time zone: the name for a fixed offset, a similar name, or general examples."""
     import difflib
 
+    # The IANA names for fixed offsets have the opposite sign: UTC+2 is called Etc/GMT-2.
     if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
         sign, hours = offset.groups()
         reversed_sign = "-" if sign == "+" else "+"

@@ -1,8 +1,11 @@
 """Recognizes cron schedules that are valid, but that other schedulers or many people understand differently.
 
-The module `cron` turns the results into warnings for the author of a job. They are only warnings, and the schedule
-keeps its meaning, because stored jobs rely on that. Each check returns a `ScheduleReading`, or None if the schedule is
-unambiguous in that respect. Metronome is the job scheduler of DC/OS, whose job definitions this Marathon accepts.
+Each check returns a `ScheduleAmbiguity`, or None if it finds nothing. The module `cron` turns the results into warnings
+for the author of a job. The schedule is neither refused nor reinterpreted, because stored jobs rely on its present
+meaning.
+
+Metronome, which some messages mention, is the job scheduler of DC/OS. This Marathon accepts Metronome's job
+definitions.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from typing import NamedTuple
 _WEEKS = {"1-7": 1, "8-14": 2, "15-21": 3, "22-28": 4}
 """Maps the days of each week of a month to that week's number.
 
-For example, day `8-14` together with `MON` can be written `MON#2`, the second Monday.
+For example, a line that should run only on a Monday within days `8-14` can say `MON#2`, the second Monday.
 """
 
 
@@ -42,10 +45,10 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
     """Yield an explanation for each ambiguity in a valid cron line."""
     fields = cron.split()
     line = _CronLine(*fields[: len(_CronLine._fields)])
-    # The line has a sixth field.
+    # A sixth field is read as the year, but the author may have meant a line that begins with seconds.
     if len(fields) > len(line):
         yield _explain_six_fields(line, with_seconds=_CronLine(*fields[1:]))
-        # If the first field was meant as seconds, all others are shifted, so checking them would mislead.
+        # If the first field was meant as seconds, all other fields are shifted, so checking them would mislead.
         return
 
     readings = (
@@ -60,10 +63,10 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
 def find_zone_ambiguity(zone: str) -> ScheduleReading | None:
     """Explain a time zone such as `Etc/GMT+2`, which is behind UTC. Return None for any other zone.
 
-    These zones use the sign of POSIX, which is the opposite of the usual one.
+    These zones follow POSIX, whose sign is the opposite of the everyday convention.
     """
     match = re.fullmatch(r"Etc/GMT\+([1-9]\d?)", zone)
-    # `Etc/GMT-2` gets no warning, because whoever writes a minus has usually looked it up.
+    # `Etc/GMT-2` gets no warning. Whoever writes a minus there usually knows about the reversed sign.
     if match is None:
         return None
     fix = f"use a name such as Europe/Berlin or America/New_York, or Etc/GMT-{match[1]} for a zone ahead of UTC"
@@ -76,7 +79,7 @@ def _explain_six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleRea
 
 
 def _check_both_day_fields(line: _CronLine) -> ScheduleReading | None:
-    """Explain a line that restricts both the day of the month and the weekday, so that either one is enough."""
+    """Explain a line that restricts both the day of the month and the weekday. Such a job runs if either matches."""
     # If either field begins with `*`, a date must match both fields, both here and in Metronome.
     if line.day.startswith("*") or line.weekday.startswith("*"):
         return None
@@ -117,9 +120,10 @@ def _check_uneven_hours(line: _CronLine) -> ScheduleReading | None:
 
 
 def _find_uneven_step(field: str, period: int) -> tuple[int, str] | None:
-    """Return N and the values that `*/N` stands for, if `field` has that form and N does not divide `period`.
+    """Detect a field `*/N` where N does not divide `period`, and return N and the values that the field stands for.
 
-    In that case the gap after the last value is shorter than the others.
+    For `*/25` with the period 60, the result is `(25, "0,25,50")`. The last gap, from 50 to the next 0, is shorter than
+    N. Returns None for any other field.
     """
     match = re.fullmatch(r"\*/(\d+)", field)
     if match is None or period % int(match[1]) == 0:

@@ -1,8 +1,8 @@
 """Performs the I/O that Marathon's core asks for: calls to the Mesos master, writes to the store, events and probes.
 
-The core is the part of Marathon that makes the decisions. It is synchronous and does no I/O itself. It calls the
-interface `core.effects.MarathonEffects`, which documents the methods, and `Effects` implements that interface. A
-"probe" is one attempt of a health, readiness or port check.
+The core is the part of Marathon that makes the decisions. It is synchronous and does no I/O itself, but calls the
+interface `core.effects.MarathonEffects`. The class `Effects` implements that interface, and the methods are documented
+there. A "probe" is one attempt of a health, readiness or port check.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Effects:
     async def run(self) -> None:
         """Send the queued calls to the master one at a time, forever.
 
-        A call that gets lost is not repeated here. Task reconciliation makes up for it.
+        A call that gets lost is not repeated here. Task reconciliation later shows the core what has really happened.
         """
         while True:
             call = await self._calls.get()
@@ -69,9 +69,9 @@ class Effects:
 
     def kill(self, task_id: str, agent_id: str | None, policy: KillPolicy | None) -> None:
         agent = None if agent_id is None else AgentID(agent_id)
-        # The write is empty, and only delays the kill until all earlier writes have been stored, including the decision
-        # to kill. If the kill overtook that decision and this leader died, the next leader would count the task as
-        # serving, and stop other tasks in its place.
+        # This empty write only delays the kill until all earlier writes have been stored, including the decision to
+        # kill. Suppose that the kill were sent first, and this leading Marathon died. The next leader would not know of
+        # the kill, would count the task as serving, and might stop other tasks too.
         self._writer.write({}, lambda: self._calls.put_nowait(self._scheduler.kill(TaskID(task_id), agent, policy)))
 
     def revive(self) -> None:
@@ -90,6 +90,7 @@ class Effects:
         self._calls.put_nowait(self._scheduler.acknowledge(status))
 
     def check(self, changes: Sequence[StateChange]) -> None:
+        """Raise ValidationError if these changes are too large to be stored. Nothing is written."""
         self._writer.check(changes)
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:

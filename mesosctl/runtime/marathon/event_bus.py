@@ -1,10 +1,12 @@
 """Marathon's event bus, which delivers events as JSON to the clients of `/v2/events` and to HTTP callbacks.
 
-Each subscriber has its own queue. So a slow subscriber delays nobody, and is disconnected if it falls too far behind.
+Each subscriber has its own queue, so a slow subscriber delays nobody. A subscriber that falls too far behind is
+disconnected.
 
-An event about a deployment contains its plan, with the whole tree of groups and apps before and after the change.
-Encoding those trees is expensive, so the bus keeps the JSON of the previous plan's trees, and encodes only what has
-changed. A "spec" is an app or a pod.
+An event about a deployment contains the deployment's plan. The plan has two "trees" with all groups, apps and pods: one
+from before the change, and one from after it. A subscriber can ask for "light" events, which omit the trees. Encoding
+the trees is expensive, so the bus keeps the JSON of the previous plan's trees, and encodes only what has changed. A
+"spec" is an app or a pod.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ Event = dict[str, Any]
 MAX_WAITING_EVENTS = 10_000
 """How many events may be queued for a subscriber before it is disconnected."""
 MAX_WAITING_BYTES = 128 * 2**20
-"""The same limit in bytes. Every event about a deployment contains its plan, which lists all apps twice."""
+"""The same limit in bytes. It is high because the two trees in an event about a deployment each list all apps."""
 
 _TREE_KEYS = ("original", "target")
 """The keys of a deployment's plan that hold the tree of groups before and after the change."""
@@ -46,7 +48,7 @@ EncodedSpecs = dict[int, tuple[App | Pod, msgspec.Raw]]
 
 
 class EncodedGroup(NamedTuple):
-    """A group with its JSON, and with the JSON of its apps and pods (`items`) and of its subgroups."""
+    """A group with its JSON. `items` holds the group's encoded apps and pods, and `groups` its encoded subgroups."""
 
     group: Group
     json: msgspec.Raw
@@ -57,9 +59,11 @@ class EncodedGroup(NamedTuple):
 class Subscription:
     """The queue of events for one subscriber.
 
-    `kinds` are the event types that it wants, or empty for all. With `light`, the trees are omitted from deployment
-    plans. `cut_off` is called when the subscriber is too far behind. The subscriber then still gets the events that are
-    already queued, but no later ones.
+    `kinds` are the event types that the subscriber wants. An empty set means all types. With `light`, the trees are
+    omitted from deployment plans.
+
+    If the subscriber falls too far behind, the subscription ends and the callback `cut_off` is called. The events that
+    are already queued can still be read.
     """
 
     def __init__(self, kinds: frozenset[str], light: bool, cut_off: Callable[[], None]) -> None:
@@ -108,10 +112,10 @@ class Bus:
         self._trees: tuple[EncodedGroup, ...] = ()
         """The trees of the plan that was sent last. The next plan usually shares most of their groups and apps."""
         self._prepared: EncodedSpecs = {}
-        """The JSON that `prepare` has computed for the next plan."""
+        """The JSON that `encode_tree_in_advance` has computed for the next plan."""
 
     def publish(self, event: Event) -> None:
-        """Send an event to all subscribers that want it. It is encoded at most once in full, and once in light form."""
+        """Send an event to all subscribers that want it. The full and the light form are each encoded at most once."""
         kind = event["eventType"]
         json_by_light: dict[bool, bytes] = {}
         for subscription in self._subscriptions:
@@ -137,8 +141,8 @@ class Bus:
     async def prepare(self, root: Group) -> None:
         """Encode the apps and pods of a tree in advance, for the next event whose plan contains that tree.
 
-        Encoding thousands of apps takes a long time. This method lets other tasks run in between, which `publish`
-        cannot do.
+        Encoding thousands of apps takes a long time. This method lets other tasks run in between, whereas the
+        synchronous `publish` would block them.
         """
         specs = tuple(collect_run_specs(root).values())
         encoded_specs = await map_in_turns(_encode_spec, specs)
@@ -167,8 +171,8 @@ class Bus:
 def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:
     """Encode a group and everything in it, reusing earlier JSON for the objects that have not changed.
 
-    `known` has earlier encodings of the group with the same id. `prepared` has apps and pods that were encoded in
-    advance. Groups, apps and pods are immutable, so the same object has the same JSON.
+    `earlier_encodings` has earlier versions of this group. `prepared` has apps and pods that were encoded in advance.
+    Groups, apps and pods are immutable, so an object that was encoded before still has the same JSON.
     """
     for earlier in known:
         if earlier.group is group:

@@ -23,7 +23,7 @@ TIMEOUT_SECONDS = 10.0
 
 
 class Callbacks:
-    """Keeps one task for each subscribed URL, which posts the events to it. Only the leading Marathon runs this."""
+    """Runs one asyncio task for each subscribed URL, to post the events there. Only the leading Marathon does this."""
 
     def __init__(self, bus: Bus) -> None:
         self._bus = bus
@@ -35,7 +35,7 @@ class Callbacks:
         return [*self._posting]
 
     async def run(self, urls: list[str]) -> None:
-        """Post events to `urls`, and to any that are added later, until this is cancelled."""
+        """Post events to `urls`, and to the URLs that are added later, until this coroutine is cancelled."""
         timeout = aiohttp.ClientTimeout(total=TIMEOUT_SECONDS)
         async with aiohttp.ClientSession(timeout=timeout, cookie_jar=aiohttp.DummyCookieJar()) as self._session:
             try:
@@ -55,7 +55,11 @@ class Callbacks:
             posting.cancel()
 
     async def _post_events(self, url: str) -> None:
-        """Post every event to `url`, forever. If the bus ends the subscription for being slow, subscribe again."""
+        """Post every event to `url`, forever.
+
+        The bus ends a subscription that falls too far behind. This method then subscribes again, and misses the events
+        in between.
+        """
         while True:
             # No kinds means all events, and `light=False` means that deployment plans are complete.
             subscription = self._bus.subscribe(kinds=frozenset(), light=False)

@@ -64,8 +64,9 @@ class TurnQueue(Generic[Work]):
 class FairShare(Generic[Work]):
     """A pool of slots that apps share. The app that holds the fewest slots goes next.
 
-    An app that already has a slot gets another only while it holds fewer than are free, not counting a reserve. An app
-    whose work hangs therefore takes at most half of the unreserved slots.
+    Some slots are reserved for apps that hold no slot yet. An app that already has a slot gets another only if it holds
+    fewer slots than there are free, unreserved slots. So an app whose work hangs takes at most half of the unreserved
+    slots.
     """
 
     def __init__(self, slots: int) -> None:
@@ -82,7 +83,7 @@ class FairShare(Generic[Work]):
             self._without_slot[app_id] = None
 
     def take(self) -> Work | None:
-        """Return the next work that may begin, or None if there is none. It holds a slot until `release` is called."""
+        """Return the next work item that may begin, or None. The item holds a slot until `release` is called."""
         app_id = self._choose_next_app()
         if app_id is None:
             return None

@@ -1,8 +1,10 @@
-"""Tells agents which of their Docker images Marathon still needs, so that they do not delete those.
+"""Tells agents which of their Docker images Marathon still needs, so that the agents do not delete these images.
 
 An agent asks by sending a list of images in a framework message (see `runtime.needed_images`). An image is needed if an
-app, a pod or a job uses it now, or if an app or a pod used it before its last change of images. A "spec" is the
-definition of an app or a pod, and the "archive" keeps the earlier versions of the specs.
+app, a pod or a job uses it now. The previous image of each app or pod is needed too: for an app that went from `web:1`
+to `web:2`, both are kept.
+
+A "spec" is the definition of an app or a pod, and the "archive" keeps the earlier versions of the specs.
 """
 
 from __future__ import annotations
@@ -25,10 +27,12 @@ class NeededImages:
         self._marathon = marathon
         self._archive = archive
         self._known: dict[str, tuple[RunSpec, frozenset[str]]] = {}
-        """For each app or pod id: its definition at the last question, and its current and previous images."""
+        """For each app or pod id: the definition that was last examined, and the set of its current and previous
+        images.
+        """
 
     async def answer(self, data: bytes) -> bytes | None:
-        """Take an agent's encoded list of images, and return an encoded list of those that are needed.
+        """Take an agent's encoded list of images, and return an encoded list of the needed images among them.
 
         Returns None if the agent's list is malformed.
         """
@@ -50,18 +54,19 @@ class NeededImages:
         needed = {image for _, images in known.values() for image in images}
         # Each job is defined as an app.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
-        # A deployment may still run older versions, and returns to them if it is cancelled.
+        # During a deployment, instances of older versions may still be running. Cancelling the deployment returns to
+        # those versions.
         for progress in self._marathon.deployments:
             for id in progress.deployment.affected:
                 needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))
 
-        # `question.question` identifies the question, so that the agent can match the answer to it.
+        # `request.question` is an id, which lets the agent match the answer to its request.
         return msgspec.json.encode(needed_images.ImageList(question.question, question.images & needed))
 
     def _find_previous_images(self, spec: RunSpec) -> frozenset[str]:
-        """Return the images of the latest version of an app or pod whose images differ from the current ones.
+        """Return the images that an app or pod used before it changed to its current images.
 
-        That need not be the previous version, because scaling and restarts also create versions.
+        The search may go back several versions, because scaling and restarts also create versions.
         """
         current = _list_images(spec)
         earlier = (_list_images(version) for version in self._load_versions(spec) if version)

@@ -72,8 +72,10 @@ def _read_jks(data: bytes, password: bytes) -> Keystore:
     trusted = []
     for _ in range(entry_count):
         (kind,) = reader.read_numbers(">I")
-        reader.read_text()  # the alias
-        reader.read_numbers(">Q")  # when it was made
+        # Skip the alias.
+        reader.read_text()
+        # Skip the creation time.
+        reader.read_numbers(">Q")
         if kind == _KEY:
             encrypted = reader.read_block(">I")
             (chain_length,) = reader.read_numbers(">I")
@@ -122,9 +124,11 @@ class _KeystoreReader:
 def _decrypt_key(encrypted: bytes, password: bytes) -> PrivateKeyTypes:
     """Decrypt the private key of a JKS entry, given as a DER EncryptedPrivateKeyInfo.
 
-    Its data are a salt, the encrypted key, and the SHA-1 digest of the password and the plain key. The key is XORed
-    with a stream of SHA-1 digests. The first digest is computed from the password and the salt, and each further digest
-    from the password and the previous digest.
+    That structure holds three things: a salt, the encrypted key, and a checksum. The checksum is the SHA-1 digest of
+    the password and the plain key.
+
+    The key is XORed with a stream of SHA-1 digests. The first digest is computed from the password and the salt. Each
+    further digest is computed from the password and the previous digest.
     """
     _algorithm, secret = _split_der_elements(_read_der_content(encrypted, _SEQUENCE))
     data = _read_der_content(secret, _OCTETS)
@@ -160,7 +164,8 @@ def _split_der_elements(value: bytes) -> Iterator[bytes]:
 
 def _locate_der_content(element: bytes) -> tuple[int, int]:
     """Return the offset and the length of a DER element's content."""
-    # After the tag comes the length. From 0x80 on, that byte only says in how many further bytes the length follows.
+    # The byte after the tag is the length, if it is below 0x80. Otherwise its lower seven bits give the number of
+    # further bytes that hold the length.
     first = element[1]
     if first < 0x80:
         return 2, first

@@ -1,8 +1,11 @@
-"""Answers the HTTP-01 challenges with which an ACME server verifies that the ingress controls a host name.
+"""Answers ACME's HTTP-01 challenges, which prove to a certificate authority that the ingress controls a host name.
 
-The ingress is an HAProxy on one or more hosts. HAProxy forwards these requests to a Unix socket in its chroot, where
-`ChallengeServer` listens. DNS may send the ACME server to any ingress host, not only to the one that placed the order.
-A host that does not know the challenge's token therefore asks the other ingress hosts, its "peers".
+The ingress is an HAProxy on one or more hosts. When a host has ordered a certificate, the ACME server requests a URL
+with a token under that host name. HAProxy forwards the request to a Unix socket in its chroot, where `ChallengeServer`
+listens.
+
+DNS may send the ACME server to any ingress host, but only the host that placed the order knows the answer. So a host
+that does not know the token asks the other ingress hosts, its "peers".
 """
 
 from __future__ import annotations
@@ -28,8 +31,8 @@ _TIMEOUT = aiohttp.ClientTimeout(total=5, sock_connect=2)
 class ChallengeServer:
     """A small HTTP server for ACME challenges.
 
-    `own_answer` takes a host name and a token, and returns the response if this host placed that order, or else empty
-    bytes.
+    `own_answer` is a callback that takes a host name and a token. It returns the answer to the challenge if this host
+    has ordered the certificate, and empty bytes otherwise.
     """
 
     def __init__(self, settings: Callable[[], IngressSettings], own_answer: Callable[[str, str], bytes]) -> None:

@@ -32,8 +32,8 @@ _LINK = re.compile(r"https://\S{1,2000}")
 _TEMPORARY_PARENT = "/tmp"
 """The parent of the temporary folders.
 
-HAProxy's user must be able to enter every folder on the way to them. dehydrated calls `mktemp`, and the Rust version of
-that program uses absolute paths.
+It must be a place such as /tmp, whose whole path HAProxy's user may enter. A working directory below a closed folder is
+not enough, because dehydrated calls `mktemp`, and the Rust version of `mktemp` uses absolute paths.
 """
 _QUIET_OPENSSL = """\
 quiet_openssl() { if [[ "$1 ${2-}" == "req -verify" ]]; then openssl "$@" >/dev/null; else openssl "$@"; fi; }
@@ -41,16 +41,16 @@ OPENSSL=quiet_openssl
 """
 """Lines for dehydrated's configuration that silence `openssl req -verify`.
 
-From 3.2 on, OpenSSL prints the result of verifying a request, and dehydrated before 0.7.2 mistakes those words for host
-names.
+From version 3.2 on, OpenSSL prints the result of that command. dehydrated before 0.7.2 mistakes the printed words for
+host names.
 """
 
 
 class OrderError(Exception):
-    """An order has failed.
+    """An order of a certificate has failed.
 
-    `kind` is `validation`, `rate-limit`, `unreachable`, `refused`, or `host` for a problem of this host. `retry_after`
-    is the least number of seconds to wait before the next attempt.
+    `kind` is `validation`, `rate-limit`, `unreachable`, `refused` or `host`. The last means a problem of this host.
+    `retry_after` is the least number of seconds to wait before the next attempt.
     """
 
     def __init__(self, kind: str, reason: str, retry_after: int = 0) -> None:
@@ -61,8 +61,8 @@ class OrderError(Exception):
 def _shorten_reason(reason: str) -> str:
     """Cut a message to about `_MAX_REASON_CHARACTERS`, but keep the first link that would be cut off.
 
-    The link matters because Let's Encrypt pauses a name that keeps failing, and resumes its orders only after somebody
-    has followed the link in the error message.
+    The link matters because Let's Encrypt blocks a host name whose orders keep failing. The block is lifted only after
+    somebody has followed the link in the error message.
     """
     for link in _LINK.finditer(reason):
         if link.end() > _MAX_REASON_CHARACTERS:
@@ -118,7 +118,8 @@ class Dehydrated:
     def challenge_answer(self, name: str, token: str) -> bytes:
         """Return the answer to a challenge of an order in progress, or empty bytes if there is none."""
         with contextlib.suppress(KeyError, OSError):
-            # HAProxy's user owns the folder, so do not follow a link or block on a FIFO that it has put there.
+            # HAProxy's user owns the folder, and could put a symbolic link or a FIFO there. Do not follow the link, and
+            # do not block on the FIFO.
             flags = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK
             with open(os.open(self._folders[name] / token, flags), "rb") as file:
                 # `read` returns None if a FIFO has no data.
@@ -128,9 +129,9 @@ class Dehydrated:
 
 @contextlib.contextmanager
 def _create_order_folder() -> Iterator[Path]:
-    """Create a private temporary folder that can be handed to HAProxy's user.
+    """Create a private temporary folder that can be handed over to HAProxy's user.
 
-    Its parent stays root's, so that the user cannot replace the folder with a link.
+    The folder's parent still belongs to root, so that HAProxy's user cannot replace the folder with a link.
     """
     with tempfile.TemporaryDirectory(prefix="mesos-ingress-", dir=_TEMPORARY_PARENT) as outer:
         folder = Path(outer, "order")
@@ -140,7 +141,10 @@ def _create_order_folder() -> Iterator[Path]:
 
 
 async def _load_account_key(folder: Path, acme: AcmeSettings) -> str:
-    """Return the key of the ACME account, creating it if necessary. Each server and email address has its own."""
+    """Return the key of the ACME account, creating the key if necessary.
+
+    There is a separate account for each combination of ACME server and email address.
+    """
     digest = hashlib.sha256(f"{acme.directory} {acme.email}".encode()).hexdigest()
     file = folder / f"account-{digest[:16]}.key"
     if not file.exists():
@@ -205,18 +209,21 @@ async def _run_dehydrated(folder: Path, user: pwd.struct_passwd, acme: AcmeSetti
 def may_repeat(failed_runs: Sequence[str]) -> bool:
     """Check whether to run dehydrated again at once, given the error output of each failed run so far.
 
-    An ACME server may reject any nonce and expects the client to try again, but dehydrated gives up. A run that got as
-    far as requesting the certificate may have counted against the rate limit, so the second such run is the last.
+    An ACME server may reject any nonce, and then expects the client to try again. dehydrated gives up instead, so the
+    whole run is repeated.
+
+    A run that got as far as requesting the certificate may count against the server's rate limit. After two such runs,
+    there is no further attempt.
     """
     runs_that_requested = sum("Requesting certificate..." in error_output for error_output in failed_runs)
     return "acme:error:badNonce" in failed_runs[-1] and len(failed_runs) < _MAX_RUNS and runs_that_requested < 2
 
 
 def parse_failure(messages: str) -> OrderError:
-    """Return an OrderError with the kind and the reason of failure that dehydrated's error output shows.
+    """Turn dehydrated's error output into an OrderError with the kind and the reason of the failure.
 
-    If the ACME server refused something, the output quotes its problem document, either as JSON or with one value per
-    line. Otherwise the failure is one of the network or of this host.
+    If the ACME server refused something, the output quotes the server's error response, either as JSON or with one
+    value per line. Otherwise the cause lies in the network or on this host.
     """
     problem = re.search(r"urn:ietf:params:acme:error:(\w+)", messages)
     detail = re.search(r'"detail"\s*[]:]\s*("(?:[^"\\]|\\.)*")', messages)

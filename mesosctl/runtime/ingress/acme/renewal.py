@@ -46,9 +46,9 @@ class CertificateRecord(msgspec.Struct, frozen=True):
     attempts: int = 0
     """The number of attempts since the last success."""
     attempted_with: str = ""
-    """A digest of the ACME settings of the last attempt.
+    """A digest of the ACME settings at the last attempt.
 
-    Other settings may fix a failure, so the order is retried at once if the digest differs.
+    A change of the settings may have fixed the failure. So if the current digest differs, the order is retried at once.
     """
     retry_at: float = 0
     failure: str = ""
@@ -68,7 +68,7 @@ def backoff(attempts: int) -> int:
 
 
 class CertificateRenewal:
-    """Keeps the ACME certificates of the served host names, and orders those that are missing or due."""
+    """Keeps the ACME certificates of the served host names, and orders certificates that are missing or due."""
 
     def __init__(
         self,
@@ -101,10 +101,11 @@ class CertificateRenewal:
                 log.warning("ignoring %s, which cannot be read: %s", file, error)
 
     def select(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
-        """Remember which of the served host names need an ACME certificate, and return their chains by name.
+        """Decide which of the served host names need an ACME certificate, and return their certificate chains by name.
 
-        A name needs an ACME certificate if the settings allow ordering one, and none of the user's own certificates
-        covers the name. Names that have no certificate yet are missing from the result.
+        A name needs an ACME certificate if the settings allow ordering it, and none of the user's own certificates
+        covers the name. `start_orders` later works on these names. A name that has no certificate yet is missing from
+        the result.
         """
         own_paths = acme.own_certificates if acme else ()
         covered = {name for path in own_paths for name in pem.read_host_names(Path(path).read_text())}
@@ -120,8 +121,8 @@ class CertificateRenewal:
     def start_orders(self, settings: IngressSettings) -> None:
         """Start the orders that are due, a few at a time, and delete the records that are no longer needed.
 
-        Names that keep failing come last. HAProxy must already be forwarding challenges. If the settings have a new
-        `acme_dir`, the records are moved there first, and OSError is raised if that fails.
+        Call this only when HAProxy is running, because it must forward the ACME server's challenges. If the settings
+        have a new `acme_dir`, the records are moved there first. Raises OSError if the move fails.
         """
         if self._folder != settings.acme_dir and self._folder.exists():
             shutil.copytree(self._folder, settings.acme_dir, dirs_exist_ok=True)
@@ -140,8 +141,8 @@ class CertificateRenewal:
 
         unused_names = self._records.keys() - self._names - self._orders.keys()
         for name in unused_names:
-            # The record is kept for a while in case the app comes back. The app then gets its certificate again, and a
-            # failed order does not skip its delay.
+            # Keep the record for a while, in case the app with this name is deployed again. The app then gets its old
+            # certificate back. If the last order had failed, the delay before the retry still applies.
             if max(self._records[name].until, self._records[name].retry_at) + _MAX_WAIT_SECONDS < now:
                 del self._records[name]
                 with contextlib.suppress(OSError):
@@ -149,7 +150,8 @@ class CertificateRenewal:
 
     def retry_now(self) -> None:
         """End the wait of all failed orders, so that they are tried again at once."""
-        # No settings have an empty digest, so `_is_due` takes them for changed.
+        # An empty digest differs from every real digest. So `_is_due` concludes that the settings have changed, and
+        # ignores the delay.
         self._records = {name: _replace(record, attempted_with="") for name, record in self._records.items()}
         self._changed.set()
 
@@ -184,8 +186,8 @@ class CertificateRenewal:
         """Check whether a certificate should be ordered now. `digest` identifies the current ACME settings."""
         record = self._get_record(name)
         if record.directory == acme.directory and now < record.renew_at:
-            # The certificate is from the configured server and is not due. Any failed attempts were therefore made at
-            # another server, which the settings no longer list, and can be forgotten.
+            # The certificate is from the configured server, and needs no renewal yet. So any failed attempts were made
+            # while the settings pointed to another server, and can be forgotten.
             if record.attempts:
                 self._records[name] = _replace(record, attempts=0, retry_at=0, failure="", reason="")
             return False
@@ -234,7 +236,7 @@ class CertificateRenewal:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
         wait_seconds = min(max(backoff(record.attempts), error.retry_after), _MAX_WAIT_SECONDS)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
-        # `retry_now` may have cleared the digest while the order was running.
+        # Keep the stored `attempted_with`, because `retry_now` may have cleared it while the order was running.
         record = _replace(record, attempted_with=self._records[name].attempted_with)
         return _replace(record, retry_at=self._clock() + wait_seconds, failure=error.kind, reason=str(error))
 
