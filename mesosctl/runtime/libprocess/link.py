@@ -90,7 +90,7 @@ async def connect(
     own: str,
     ended: Callable[[], None],
     tls: SSLContext | None = None,
-    name: str | None = None,
+    certificate_name: str | None = None,
 ) -> Link:
     """Open a link to `peer`. Raises OSError with the reason if that fails.
 
@@ -99,7 +99,11 @@ async def connect(
     try:
         async with asyncio.timeout(CONNECT_SECONDS):
             _, link = await asyncio.get_running_loop().create_connection(
-                lambda: Link(peer, own, ended), peer.host, peer.port, ssl=tls, server_hostname=name if tls else None
+                lambda: Link(peer, own, ended),
+                peer.host,
+                peer.port,
+                ssl=tls,
+                server_hostname=certificate_name if tls else None,
             )
     except TimeoutError:
         raise OSError(f"no answer within {CONNECT_SECONDS:g} seconds") from None

@@ -51,13 +51,13 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
         # If the first field was meant as seconds, all other fields are shifted, so checking them would mislead.
         return
 
-    readings = (
+    ambiguities = (
         _check_both_day_fields(line),
         _check_every_minute(line),
         _check_uneven_minutes(line),
         _check_uneven_hours(line),
     )
-    yield from (reading for reading in readings if reading)
+    yield from (ambiguity for ambiguity in ambiguities if ambiguity)
 
 
 def find_zone_ambiguity(zone: str) -> ScheduleReading | None:

@@ -168,17 +168,17 @@ class Bus:
         return plan | {name: tree.json for name, tree in zip(_TREE_KEYS, trees, strict=True)}
 
 
-def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:
+def _encode_group(group: Group, earlier_encodings: Sequence[EncodedGroup], prepared: EncodedSpecs) -> EncodedGroup:
     """Encode a group and everything in it, reusing earlier JSON for the objects that have not changed.
 
     `earlier_encodings` has earlier versions of this group. `prepared` has apps and pods that were encoded in advance.
     Groups, apps and pods are immutable, so an object that was encoded before still has the same JSON.
     """
-    for earlier in known:
+    for earlier in earlier_encodings:
         if earlier.group is group:
             return earlier
 
-    sources = [known_group.items for known_group in known] + [prepared]
+    sources = [known_group.items for known_group in earlier_encodings] + [prepared]
     items: EncodedSpecs = {}
 
     def encode_or_reuse(item: App | Pod) -> msgspec.Raw:
@@ -191,7 +191,9 @@ def _encode_group(group: Group, known: Sequence[EncodedGroup], prepared: Encoded
 
     groups: dict[str, EncodedGroup] = {}
     for group_id, subgroup in group.groups.items():
-        known_subgroups = [known_group.groups[group_id] for known_group in known if group_id in known_group.groups]
+        known_subgroups = [
+            known_group.groups[group_id] for known_group in earlier_encodings if group_id in known_group.groups
+        ]
         groups[group_id] = _encode_group(subgroup, known_subgroups, prepared)
 
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {

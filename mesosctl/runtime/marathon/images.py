@@ -36,22 +36,22 @@ class NeededImages:
 
         Returns None if the agent's list is malformed.
         """
-        question = needed_images.decode_image_list(data)
-        if question is None:
+        request = needed_images.decode_image_list(data)
+        if request is None:
             return None
 
-        known = {}
+        cached_images = {}
         for id, spec in collect_run_specs(self._marathon.root).items():
             # The cached images are valid as long as the definition is the same object.
             if id in self._known and self._known[id][0] is spec:
-                known[id] = self._known[id]
+                cached_images[id] = self._known[id]
             else:
-                known[id] = spec, _list_images(spec) | self._find_previous_images(spec)
+                cached_images[id] = spec, _list_images(spec) | self._find_previous_images(spec)
                 # Decoding earlier versions takes time, so let other tasks run.
                 await asyncio.sleep(0)
-        self._known = known
+        self._known = cached_images
 
-        needed = {image for _, images in known.values() for image in images}
+        needed = {image for _, images in cached_images.values() for image in images}
         # Each job is defined as an app.
         needed.update(*map(_list_images, self._marathon.jobs.apps))
         # During a deployment, instances of older versions may still be running. Cancelling the deployment returns to
@@ -61,7 +61,7 @@ class NeededImages:
                 needed.update(*(_list_images(instance.app) for instance in self._marathon.instances(id)))
 
         # `request.question` is an id, which lets the agent match the answer to its request.
-        return msgspec.json.encode(needed_images.ImageList(question.question, question.images & needed))
+        return msgspec.json.encode(needed_images.ImageList(request.question, request.images & needed))
 
     def _find_previous_images(self, spec: RunSpec) -> frozenset[str]:
         """Return the images that an app or pod used before it changed to its current images.
