@@ -3,8 +3,9 @@
 An app's definition refers to its secrets only by name. Returning to the previous definition is therefore not enough:
 every task that starts later would still get the value that has just failed.
 
-On the other hand, the previous value may have been revoked or leaked. So callers restore it only if the new value was
-the release's only change, as in `app restart`, and a task has run with the new value.
+On the other hand, the previous value may have been revoked or leaked. So callers restore the previous value only under
+two conditions. The new value must have been the release's only change, as in `app restart`, and a task must have run
+with the new value.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ class SecretFate(StrEnum):
     KEPT = "kept"
     """The new value stays, because the release may have failed for another reason."""
     SHARED = "shared"
-    """The new value stays, because an app outside the release runs with it and might not work with the previous one."""
+    """The new value stays, because an app outside the release uses it, and might not work with the previous value."""
     SUPERSEDED = "superseded"
     """The secret is left alone, because someone has set or removed it in the meantime."""
 
@@ -66,7 +67,9 @@ class SecretRollback:
 
 @frozen(kw_only=True)
 class SecretUndo:
-    """Remembers which secrets a release changes for its apps, so that they can be rolled back if it fails."""
+    """Remembers which secrets get a new value in a release's apps, so that a failed release can roll the secrets
+    back.
+    """
 
     ids: frozenset[str] = frozenset()
     """The apps and pods that get new instances."""
@@ -77,7 +80,7 @@ class SecretUndo:
     def plan(cls, marathon: MarathonClient, ids: Collection[str]) -> SecretUndo:
         """Find the secrets whose previous value is still used by the apps and pods `ids`.
 
-        Call this before the release, while the old tasks still exist. They show which value has worked.
+        Call this before the release, while the old tasks still exist. These tasks show which value has worked.
         """
         released = frozenset(ids)
         secrets = fetch_visible_secrets(marathon) if released else ()
@@ -86,7 +89,7 @@ class SecretUndo:
         )
 
     def report_as_kept(self) -> tuple[SecretRollback, ...]:
-        """Return the result KEPT for each secret, without changing any."""
+        """Return a result with the fate KEPT for each secret. This is for callers that leave the secrets unchanged."""
         return tuple(
             SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=_list_users_of_previous_value(secret, self.ids))
             for secret in self.secrets
@@ -95,7 +98,7 @@ class SecretUndo:
     def apply(self, marathon: MarathonClient) -> tuple[SecretRollback, ...]:
         """Restore the previous value of each secret where that is safe, and return the results.
 
-        Call this before any task is launched again. It is safe to repeat. Raises MesosctlError.
+        Call this before any task is launched again. Calling it twice does no harm. Raises MesosctlError.
         """
         return tuple(self._roll_back(SecretClient(marathon), secret) for secret in self.secrets)
 
@@ -114,5 +117,5 @@ class SecretUndo:
 
 
 def _list_users_of_previous_value(secret: SecretStatus, ids: Collection[str]) -> tuple[str, ...]:
-    """Return those of the apps and pods `ids` that are running with the secret's previous value."""
+    """Return the apps and pods among `ids` that are running with the secret's previous value."""
     return tuple(id for id in secret.previous.running if id in ids) if secret.previous else ()

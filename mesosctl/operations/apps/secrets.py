@@ -1,7 +1,8 @@
 """Implements the `mesosctl secret` commands that set, roll back and remove a secret.
 
 A secret is a value that Marathon stores and passes to the apps that refer to it by name. Each operation has a `plan`,
-which only reads, and an `apply`. The plan already refuses what Marathon would refuse, so a dry run reports it too.
+which only reads, and an `apply`. `plan` already raises the errors that Marathon would raise, so that a dry run reports
+them too.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ NoEvents = Callable[[Never], None]
 @frozen(kw_only=True)
 class SetSecretPlan(MarathonPlan):
     replaced: SecretStatus | None
-    """The existing secret of that name, or None if it is new."""
+    """The existing secret with the same name, or None if the secret is new."""
 
 
 @frozen(kw_only=True)
@@ -39,12 +40,13 @@ class StoredSecret:
 class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
     """The operation that creates a secret or gives it a new value.
 
-    Without `force`, it refuses to overwrite a secret that Marathon cannot decrypt (`SecretStatus.problem`).
+    Without `force`, it refuses to overwrite a secret that Marathon cannot decrypt. `SecretStatus.problem` says why the
+    secret cannot be decrypted, and is otherwise None.
     """
 
     name: str
     value: Callable[[], bytes]
-    """Returns the value. It is called after all checks, so that the user is not prompted for a value in vain."""
+    """A function that returns the value, and may prompt for it. It is called only after all checks have passed."""
     force: bool = False
 
     def plan(self, connection: ClusterConnection) -> SetSecretPlan:

@@ -1,8 +1,9 @@
 """Waits for the Marathon deployments that an `app` command has started, and reports the state of its apps.
 
-Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders. A "snapshot" is the state of
-the apps at one poll. A "release" is a deployment that starts new code or configuration. It is checked by a `Judgement`,
-which recognizes a failure, such as a crash loop, long before the timeout.
+Nothing is printed here. The tracker polls Marathon, and emits events that the CLI renders. A `Snapshot` is the state of
+the apps at one poll, and a `WaitGoal` is the state to wait for. A "release" is a deployment that starts new code or
+configuration. During a release, a `Judgement` examines each snapshot. It recognizes a failure, such as a crash loop,
+long before the timeout.
 """
 
 from __future__ import annotations
@@ -44,9 +45,11 @@ class WaitOptions:
     wait: bool = True
     timeout: float = 600.0
     patience: float = PATIENCE
-    """How long an instance may stay unplaced, unhealthy or unreachable at its URL before the release has failed."""
+    """How long an instance may stay unplaced, unhealthy or unreachable at its URL before the release counts as
+    failed.
+    """
     stable: float = 5.0
-    """How long the new instances of a release must keep running before it counts as successful."""
+    """How long the new instances must keep running before the release counts as successful."""
 
 
 class DeploymentTracker:
@@ -54,8 +57,10 @@ class DeploymentTracker:
 
     The optional arguments refine the checks and the reports:
 
-    - `known_unserved`: the apps with a URL that is already known not to be served. That URL does not fail a release.
-    - `asked_for_none`: the apps that are meant to have zero instances, and need no hint that they are suspended.
+    - `apps_with_unserved_urls`: the apps that ask for a URL which the cluster is known not to serve. Such a URL does
+      not fail a release.
+    - `zero_instance_apps`: the apps that are meant to have zero instances. Any other app without instances gets a hint
+      that it is suspended.
     - `lost_fields`: warnings about fields of the definitions that Marathon ignores or drops.
     - `risks`: warnings from the plan about possible loss of data, which are repeated in the final report.
     """
@@ -100,9 +105,9 @@ class DeploymentTracker:
     ) -> None:
         """Wait for a change that starts no new code, such as scaling or destroying, and then report on the apps.
 
-        Unlike `follow_release`, this does not give up early when instances fail. `reached` is the state that the apps
-        should end up in, and `without` has the ids of tasks that must have been replaced. Raises DeploymentError, for
-        example after the timeout.
+        Unlike `follow_release`, this method does not give up early when instances fail. `reached` is the state that the
+        apps should end up in. `without` lists task ids, and the wait lasts until these tasks have been replaced. Raises
+        DeploymentError, for example after the timeout.
         """
         title = self._announce_deployment(ids, deployment, title)
         if not self.options.wait:
@@ -120,9 +125,9 @@ class DeploymentTracker:
     def follow_release(
         self, definition: Spec, deployment: Deployment, title: str, reached: Reached, *, starts_new_code: bool = True
     ) -> None:
-        """Wait until the release of one app or pod works, and then report on it.
+        """Wait until the release of one app or pod works, and then report on that app or pod.
 
-        With `starts_new_code`, its instances must also keep running for `options.stable` seconds. Raises
+        With `starts_new_code`, the new instances must also keep running for `options.stable` seconds. Raises
         DeploymentError as soon as the release has failed.
         """
         ids = [definition["id"]]
@@ -141,9 +146,9 @@ class DeploymentTracker:
     def await_working_release(
         self, definitions: Mapping[str, Spec], deployments: Sequence[Deployment], title: str, *, steady: float = 0.0
     ) -> None:
-        """Wait until these apps and pods run, are healthy, are served at their URLs, and stay so for `steady` seconds.
+        """Wait until these apps and pods are running, healthy and served at their URLs, for `steady` seconds in a row.
 
-        The success of every release is decided here. On a failure, this emits the reason and then raises
+        This method decides the success of every release. On a failure, it emits the reason and then raises
         DeploymentError.
         """
         judgement = Judgement(
@@ -165,7 +170,7 @@ class DeploymentTracker:
     def make_lenient_judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
         """Return a `Judgement` that does not treat a closed port as a failure.
 
-        It is for definitions that have run before, as in a rollback.
+        Use it for definitions that have run before, as in a rollback.
         """
         return Judgement(definitions, self.options.patience, known_unserved=self._known_unserved)
 
@@ -227,7 +232,9 @@ class DeploymentTracker:
         )
 
     def _list_addresses(self, app: AppState) -> tuple[str, ...]:
-        """Return the addresses at which the user can reach the app, or none if it does not use its ports."""
+        """Return the addresses at which the user can reach the app. The result is empty if the app uses none of its
+        ports.
+        """
         if self.ports.has_only_unused(app.id):
             return ()
         return tuple(map(self.connection.resolve_task_address, app.addresses))
@@ -260,8 +267,8 @@ class DeploymentTracker:
     def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
         """Tell the user after Ctrl-C that the deployment continues, and how to cancel it.
 
-        `cancellable` has the ids of its apps, any one of which identifies the deployment. If it is empty, no command is
-        suggested.
+        `app_ids` are the deployment's apps. `mesosctl app cancel` accepts any one of them, so the first is suggested.
+        If `app_ids` is empty, no command is suggested.
         """
         undo = f"; to roll it back: {self.connection.format_command(f'cancel {cancellable[0]}')}" if cancellable else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
@@ -280,7 +287,10 @@ class DeploymentTracker:
             )
 
     def _emit_crash_output(self, skipped: Collection[str] = ()) -> set[str]:
-        """Emit the output of a failed task for each app that is not in `skipped`, and return the ids of those apps."""
+        """Emit the output of a failed task for each app that has such a task, and return the ids of these apps.
+
+        The apps in `skipped` are left out.
+        """
         crashed = set()
         for id, app in self.last.apps.items():
             if id not in skipped and (failure := self.last.find_failure(app)):

@@ -1,13 +1,13 @@
-"""Makes sure that a new app or pod starts on the agents where `volume restore` has left data for it.
+"""Makes sure that a new app or pod starts on the agents where `mesosctl volume restore` has left data for it.
 
-When a persistent volume is destroyed, its agent moves the data to a trash, where they become an "entry". `volume
-restore` puts a "claim" on an entry: the app's next volume on that disk will start with the entry's data. Until then,
-the data are "waiting". When a release (a deployment of the user's files) is planned, this module finds waiting data,
-and warns about entries that nobody has restored.
+When a persistent volume is destroyed, its agent keeps the contents as an entry in a trash folder. `volume restore`
+marks such an entry with a `claim` for an app, and the app's next volume on that disk will start with the entry's
+contents. Until then the data is "waiting". When the deployment of the user's files (a "release") is planned, this
+module finds waiting data, and warns about entries that nobody has restored.
 
-Marathon does not know where data are waiting. So the app is created with zero instances, and its volumes are reserved
-on those agents before it is scaled up. A placement constraint would have the same effect, but would also keep the
-volumes from ever moving.
+Marathon does not know where data is waiting. So the app is first created with zero instances, and its volumes are
+reserved on the right agents before the app is scaled up. A placement constraint would have the same effect, but would
+also keep the volumes from ever moving.
 """
 
 from __future__ import annotations
@@ -37,31 +37,32 @@ WAITING_DATA = "waiting-data"
 RESERVE_SECONDS = 45.0
 """How long an agent may take to create the volumes.
 
-Meanwhile, a "hold" in Marathon keeps the new instance stopped. The hold has a lease that is not renewed, so this time
-must be shorter than the lease.
+During that time, Marathon keeps the new instance stopped at our request, which is called a "hold". A hold expires
+unless it is renewed, and this module does not renew it. So this limit must be shorter than the lifetime of a hold.
 """
 _HOLD_REASON = "the return of restored data"
-"""The reason under which Marathon holds a new instance stopped until its volumes exist."""
+"""The reason that is given to Marathon for the hold. It also identifies this module's holds."""
 
 
 @dataclass(frozen=True, slots=True)
 class TrashedData:
-    """The contents of the agents' trash, together with the apps and pods with volumes that a release will start."""
+    """The contents of the agents' trash, and the apps and pods that might need it because a release starts them."""
 
     created: Sequence[SpecChange] = ()
     """The new apps and pods that have persistent volumes."""
     entries: Sequence[StoredVolume] = ()
-    """The entries in the trash of all agents. The attribute `entry` of each is its id."""
+    """The entries in the trash of all agents. `StoredVolume.entry` is an entry's id."""
     hostnames: Mapping[str, str] = field(default_factory=dict)
     """The hostname under which each agent registers with the master, by the host's name in the inventory."""
     resumed: Sequence[SpecChange] = ()
-    """The suspended apps and pods that the release resumes. An interrupted release may have left them without
-    volumes.
+    """The apps and pods with volumes that the release scales up from zero after an earlier release suspended them.
+
+    If that release was interrupted, their volumes may not exist yet.
     """
     can_place: bool = True
-    """Whether the release will reserve volumes on the agents where data are waiting.
+    """Whether the release will reserve volumes on the agents where data is waiting.
 
-    False if Marathon cannot create volumes on a given agent, or if the user has accepted `waiting-data`.
+    False if Marathon cannot create volumes on a chosen agent, or if the user has passed `--accept waiting-data`.
     """
 
     @classmethod
@@ -70,8 +71,8 @@ class TrashedData:
     ) -> TrashedData:
         """Ask the agents for their trash, if these changes create or resume an app or pod with volumes.
 
-        Otherwise, or without an inventory that lists the agents, the result is empty. `accepted` has the codes that the
-        user has given to `--accept`.
+        Otherwise the result is empty. It is also empty without an inventory, which is needed to find the agents.
+        `accepted` has the codes that the user has given to `--accept`.
         """
         with_volumes = [change for change in changes if specs.has_volumes(change.after)]
         created = [change for change in with_volumes if change.kind is ChangeKind.CREATE]
@@ -93,7 +94,7 @@ class TrashedData:
     def choose_agents(self) -> dict[str, list[str]]:
         """Return, by app or pod id, the hostnames of the agents on which its volumes must be reserved.
 
-        Only those apps and pods are listed that could otherwise start on an agent without their data.
+        An app or pod is listed only if it could otherwise start on an agent that does not have its data.
         """
         if not self.can_place:
             return {}
@@ -105,9 +106,10 @@ class TrashedData:
         return hostnames_by_id
 
     def find_mistakes(self) -> Iterator[Finding]:
-        """Yield a finding for each new app or pod that might start without the data that are waiting for it.
+        """Yield a finding for each new app or pod that might start without the data that is waiting for it.
 
-        Either it has no volume of the right name, or it may start on another agent and that cannot be prevented here.
+        There are two causes. The app may have no volume with the right name. Or the app may start on another agent, and
+        reserving its volumes in advance is not possible.
         """
         placed_ids = self.choose_agents().keys()
         for change in self.created:
@@ -130,10 +132,10 @@ class TrashedData:
                 )
 
     def describe_unrestored(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
-        """Yield a warning for each unclaimed trash entry of a new app, which will start with an empty volume instead.
+        """Yield a warning for each new app that will start with an empty volume although the trash has its old data.
 
-        If the user has restored one of an app's entries, the others are not mentioned. `suggest` formats a mesosctl
-        command for the message.
+        There is one warning for each unclaimed entry. If the user has restored any of an app's entries, that app gets
+        no warnings. `suggest` formats a mesosctl command for the message.
         """
         unrestored = {change.id for change in self.created if not self._find_claimed_entries(change.id)}
         for entry in sorted(self.entries, key=lambda entry: entry.since or 0, reverse=True):
@@ -156,11 +158,13 @@ class TrashedData:
         return sorted({self.hostnames[entry.host] for entry in self._find_claimed_entries(change.id)})
 
     def _list_allowed_agents_with_data(self, change: SpecChange) -> list[str]:
-        """Return the hostnames of the agents that have data for the app, and that its constraints allow."""
+        """Return the hostnames of the agents that have data for the app and also satisfy the app's constraints."""
         return allowed_hostnames(change.after, self._list_agents_with_data(change))
 
     def _may_miss_data(self, change: SpecChange) -> bool:
-        """Return whether data are waiting for the app, but its constraints let it start on an agent without them."""
+        """Return whether data is waiting for the app, but its constraints also allow an agent that does not have the
+        data.
+        """
         with_data = set(self._list_agents_with_data(change))
         if not with_data:
             return False
@@ -169,16 +173,16 @@ class TrashedData:
 
 
 def reserve_volumes(marathon: MarathonClient, change: SpecChange, hostnames: Sequence[str]) -> None:
-    """Give a suspended app or pod a stopped instance with volumes on each of these agents.
+    """Create the volumes of a suspended app or pod on these agents, by adding a stopped instance on each agent.
 
-    Agents that already have an instance are skipped, and no more instances are added than the app needs. The agents
-    move the waiting data into the new volumes. Raises MesosctlError.
+    The agents move the waiting data into the new volumes. Agents that already have an instance are skipped, and no more
+    instances are added than the app needs. Raises MesosctlError.
     """
-    # A "resident" is an instance with persistent volumes. Its `site` is where the volumes are, or None until they
-    # exist.
+    # `Residents` is the client for Marathon's instances with persistent volumes. An instance's `site` says where its
+    # volumes are, and is None until the volumes exist.
     residents = Residents(marathon, RESERVE_SECONDS)
 
-    # Release any holds that an interrupted release has left behind.
+    # End any holds that an interrupted command has left behind.
     for resident in residents.list():
         if (resident.app, resident.held_for) == (change.id, _HOLD_REASON):
             residents.release(resident.id, _HOLD_REASON)
@@ -207,16 +211,16 @@ def _reserve_on_agent(residents: Residents, id: str, hostname: str) -> None:
         fix = "see that this agent is up, has room and meets the app's constraints (mesosctl nodes), and run this again"
         raise MesosctlError(what, fix=fix) from None
     finally:
-        # If this request fails, the hold still ends when its lease expires.
+        # If this request fails, the hold still expires by itself.
         with suppress(MesosctlError):
             residents.release(added.id, _HOLD_REASON)
 
 
 def _find_volume_name_mismatches(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
-    """Yield a finding for each restored entry that is waiting for a volume name which the definition does not have.
+    """Yield a finding for each restored entry whose volume name does not occur in the app's definition.
 
-    This can happen when a volume was moved to another path. The volume kept its original name, but the name that is
-    derived from the user's file is now a different one.
+    A volume's name is derived from its path, and stays the same when the volume is later moved to another path. An app
+    that is created anew from the user's file derives the name from the new path, so the names differ.
     """
     for entry in waiting:
         # A claim has the form `APP#NAME#`, like the beginning of Marathon's persistence ids.

@@ -1,7 +1,7 @@
 """Implements `mesosctl app update` and `mesosctl app scale`, which change some fields of one app or pod.
 
-Each operation has a `plan`, which only reads and asks Marathon whether it would accept the change, and an `apply`,
-which sends the change and waits for its deployment.
+Each operation has two methods. `plan` changes nothing, and has Marathon validate the change in a dry run. The dry run's
+result is the plan's `verdict`. `apply` sends the change and waits for its deployment.
 """
 
 from __future__ import annotations
@@ -27,7 +27,9 @@ from mesosctl.support.frozen import frozen
 @frozen(kw_only=True)
 class UpdatePlan(AppsPlan):
     whole: bool = False
-    """Whether the definition is sent as a whole, so that the fields which it omits get their defaults."""
+    """Whether the whole definition is replaced, so that omitted fields get their defaults, instead of being updated in
+    part.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -36,20 +38,27 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
 
     name: str
     arguments: Sequence[str]
-    """At most one file, and any number of `KEY=VALUE` to set a field and `KEY-` to remove one."""
+    """At most one file, and any number of assignments: `KEY=VALUE` sets a field, and `KEY-` removes a field."""
     replaces: bool = False
-    """Whether the file replaces the whole definition (`--replace`), instead of changing only the fields that it has."""
+    """Whether the file replaces the whole definition (`--replace`). Otherwise only the fields in the file are
+    changed.
+    """
     options: WaitOptions
     force: bool = False
     accepted: Sequence[str] = ()
-    """The codes of the probable mistakes that the user has accepted with `--accept`."""
+    """The codes given to `--accept`. Each code overrides a likely mistake in the definition, which would stop the
+    command.
+    """
 
     def plan(self, connection: ClusterConnection) -> UpdatePlan:
-        """Compute the definition to send, compare it with the stored one, and have Marathon check it in a dry run."""
+        """Compute the new definition, compare it with the stored definition, and have Marathon check it in a dry
+        run.
+        """
         file = self._get_file_argument()
         present = find(connection, self.name).spec
         desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
-        # The key `containers` marks a definition as a pod, whose instance count is in a different field than an app's.
+        # Pods and apps keep their instance count in different fields, and `specs` recognizes a pod by the key
+        # `containers`. `desired` has only the changed fields, so it may lack that key.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
         asks_for_none = specs.stated_instances(desired_as_spec) == 0
 
@@ -72,6 +81,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
     def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Send the change, and wait until the app or pod works. A change that fails is not rolled back."""
         (change,) = plan.changes
+        # The tracker repeats some of the dry run's warnings in its final report.
         tracker = DeploymentTracker(
             connection,
             emit,
@@ -82,6 +92,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             risks=list_data_risks(plan.verdict),
         )
 
+        # Note which ports are open now, because they must be open after the update too.
         tracker.ports.record_open_ports([change.id])
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
 

@@ -1,13 +1,13 @@
 """Plans what happens to the persistent volumes on an agent that is about to leave the cluster.
 
-Marathon calls an instance with persistent volumes a "resident", and the resident's volumes on one agent a "site".
-During a move a resident has two sites, and the one that it does not use is its "spare". For each resident on the
-leaving agent, the plan has a move to another agent, a loss, or a hindrance. `operations/storage/volume_moves.py`
-carries the plan out.
+Each instance with volumes on that agent gets one of three outcomes. A `VolumeMove` moves the volumes to another agent.
+A `VolumeLoss` gives the volumes up. Unless the operator asks for a loss, it is planned only if no other agent could
+ever run the instance. A `Hindrance` is a temporary obstacle, such as an agent that is down, drained or full. The host
+cannot leave until the obstacle is removed. `operations/storage/volume_moves.py` carries out the plan.
 
-A loss means that the volumes are given up. Unless the operator asks for that, a loss is planned only if no other agent
-could ever run the instance. A temporary obstacle, such as an agent that is down, drained or full, is a hindrance: the
-host cannot leave until the obstacle is removed.
+In Marathon's API, a `Resident` is an instance with persistent volumes. Its `site` is the agent and the volumes that it
+uses. During a move it has a second, unused set of volumes on another agent, its `spare`. The leaving agent is
+identified by `hostnames`, because it may be known under several names.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class LossCause(StrEnum):
     PINNED = "pinned"
     """The app's constraints allow no other agent, so the instance will not start again either."""
     NO_ROOM = "no-room"
-    """The inventory has no other agent, or none that would be large enough even if it were empty."""
+    """The inventory has no other agent, or every other agent would be too small even if it were empty."""
     UNSUPPORTED = "unsupported"
     """This Marathon cannot move volumes."""
     REQUESTED = "requested"
@@ -54,7 +54,7 @@ class VolumeMove:
     """The hostnames of other agents that have room, the best first."""
     is_suspended: bool = False
     is_copied: bool = False
-    """Whether an interrupted run has already copied the volumes, and switched the instance to the copy."""
+    """Whether an interrupted move has already copied the volumes, and switched the instance to the copy."""
     keeps_hostname: bool = False
     """Whether the instance's container has the same host name on every agent."""
 
@@ -80,7 +80,7 @@ class Hindrance:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VolumePlan:
-    """The fate of each instance that has volumes on the leaving agent."""
+    """The outcome for each instance that has volumes on the leaving agent."""
 
     moves: tuple[VolumeMove, ...] = ()
     losses: tuple[VolumeLoss, ...] = ()
@@ -102,8 +102,8 @@ class VolumePlan:
         return {volume for move in self.moves for volume in move.volumes}
 
     def check_against(self, confirmed: VolumePlan, host: str, fix: str) -> None:
-        """Raise MesosctlError if any app loses more instances in this plan than in the one that the operator
-        confirmed.
+        """Raise MesosctlError if an app loses more instances in this plan than in the `confirmed` plan, which the
+        operator saw.
         """
         if new_losses := sorted(self._count_losses_by_app() - confirmed._count_losses_by_app()):
             what = (
@@ -116,6 +116,7 @@ class VolumePlan:
 
 
 def is_on(site: VolumeSite | None, hostnames: Collection[str]) -> bool:
+    """Return whether `site` exists and is on the agent with these hostnames."""
     return site is not None and site.host in hostnames
 
 
@@ -135,7 +136,8 @@ def plan_giving_up_all(residents: Sequence[Resident], hostnames: Collection[str]
 def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Collection[str], reason: str) -> VolumePlan:
     """Return the plan for a Marathon that cannot move volumes: all volumes on the leaving agent are lost.
 
-    Such a Marathon includes stopped instances in its lists of tasks, so their volumes are counted too.
+    `workloads` has the apps and pods by id. Such a Marathon also lists stopped instances in `workload.placed`, so the
+    volumes of stopped instances are not overlooked.
     """
     losses: list[VolumeLoss] = []
     for workload in workloads.values():
@@ -149,12 +151,12 @@ def plan_without_move_support(workloads: Mapping[str, AppState], hostnames: Coll
 class VolumePlanner:
     """Chooses a new agent for each instance that has volumes on the leaving agent.
 
-    It imitates Marathon's placement, using the resource totals that the master reports. Ports and kinds of disks are
-    ignored.
+    The planner imitates Marathon's placement, using the resource totals that the master reports. Ports and kinds of
+    disks are ignored.
 
-    `workloads` has the apps and pods by id. `hostnames` are the names of the leaving agent. Among the other `agents`,
-    the one named `preferred` is filled first. `absent` has the hostnames of the inventory's agents that are not
-    registered with the master.
+    `workloads` has the apps and pods by id. `agents` are the agents that the master knows, and the agent named
+    `preferred` is filled first. `absent` has the hostnames of agents that are in the inventory but are not registered
+    with the master.
     """
 
     def __init__(
@@ -174,9 +176,11 @@ class VolumePlanner:
         self._absent = [Agent(id="", hostname=name, endpoint="", deactivated=False, state="") for name in absent]
         self._agents = {agent.hostname: agent for agent in agents if agent.hostname not in hostnames}
         self._free = {hostname: dict(agent.free) for hostname, agent in self._agents.items() if is_usable(agent)}
-        """The free resources of each usable agent, by hostname. Every planned move is subtracted."""
+        """The free resources of each usable agent, by hostname. The resources of every planned move are subtracted."""
         self._placed: dict[str, list[Agent]] = {}
-        """By app id, the other agents on which the app has volumes, or will have after the moves planned so far."""
+        """By app id, the other agents that have volumes of the app, including the destinations of the moves planned so
+        far.
+        """
 
         for resident in self._residents:
             self._record_existing_site(resident.app, resident.site, is_idle=resident.stopped)
@@ -189,7 +193,8 @@ class VolumePlanner:
             if resident.site and is_on(resident.site, self._hostnames):
                 fates.append(self._decide_fate(resident, resident.site, reported_volumes))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
-                # An interrupted run has moved this instance, and only its old volumes are left on the leaving agent.
+                # An interrupted move has already switched this instance to its copy. Only the old volumes are left on
+                # the leaving agent.
                 assert resident.site
                 assert resident.spare
                 fates.append(_make_move(resident, resident.spare, resident.site.host, is_copied=True))
@@ -205,8 +210,8 @@ class VolumePlanner:
     ) -> VolumeMove | VolumeLoss | Hindrance:
         """Decide whether one instance on the leaving agent moves, loses its volumes, or cannot move yet.
 
-        A move goes to the best agent that the app's constraints allow and that has room. That room is then counted as
-        used.
+        The instance moves to the best agent that satisfies the app's constraints and has enough free resources. These
+        resources are then counted as used.
         """
         if any(volume.id not in reported_volumes for volume in site.volumes):
             fix = "`mesosctl doctor` says why; its disk may not be mounted"
@@ -214,8 +219,9 @@ class VolumePlanner:
                 app=resident.app, reason="the agent does not report it", fix=fix
             )
 
-        # If an earlier move has left a spare site on a usable agent, go there. That site either waits for the data, or
-        # has the original data of an instance that has not yet run on its copy.
+        # If an interrupted move has left spare volumes on a usable agent, move to that agent. There are two cases. The
+        # spare volumes are reserved and wait for the data. Or they are the original volumes of an instance that has
+        # been switched to a copy on the leaving agent, but has never run there.
         has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _make_move(resident, site, resident.spare.host)
@@ -235,7 +241,9 @@ class VolumePlanner:
         return replace(_make_move(resident, site, chosen), alternatives=tuple(alternatives))
 
     def _list_allowed_hostnames(self, workload: AppState) -> list[str]:
-        """Return the usable agents where the app's constraints allow one more instance, with or without room."""
+        """Return the usable agents on which the app's constraints allow one more instance. Free resources are not
+        checked.
+        """
         usable = [self._agents[hostname] for hostname in self._free]
         allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
         return [agent.hostname for agent in allowed]
@@ -243,7 +251,8 @@ class VolumePlanner:
     def _list_potential_agents(self, workload: AppState) -> list[Agent]:
         """Return the agents that could run an instance if they were up and empty.
 
-        For an agent that is not registered, only the constraints on its hostname can be checked.
+        The attributes and resources of an unregistered agent are unknown, so only the constraints on its hostname are
+        checked.
         """
         allowed, _ = allowed_agents(workload, list(self._agents.values()), placed=())
         absent = [agent for agent in self._absent if allowed_hostnames(workload.spec, [agent.hostname])]
@@ -255,7 +264,7 @@ class VolumePlanner:
         return [*large_enough, *absent]
 
     def _find_permanent_loss(self, resident: Resident) -> VolumeLoss | None:
-        """Return a loss with its reason if no other agent could ever run the instance, or None if one might."""
+        """Return a loss, with its reason, if no other agent could ever run the instance. Otherwise return None."""
         workload = self._workloads[resident.app]
         if self._list_potential_agents(workload):
             return None
@@ -294,14 +303,16 @@ class VolumePlanner:
         return Hindrance(app=workload.id, reason=reason, fix=fix)
 
     def _rank_destination(self, hostname: str) -> tuple[bool, float]:
-        """Return the sort key of an agent: the preferred one comes first, then those with the most free disk."""
+        """Return the sort key of an agent. The preferred agent comes first, and the rest are ordered by free disk
+        space.
+        """
         return hostname != self._preferred, -self._free[hostname].get("disk", 0)
 
     def _record_existing_site(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """Record that an app already has volumes on another agent.
 
-        The master reports reserved resources as free while no task uses them. So the resources of an idle site are
-        subtracted here.
+        `is_idle` means that no task runs on these volumes. The master then reports their reserved resources as free,
+        although no other instance can use them, so they are subtracted here.
         """
         if site and site.host in self._agents:
             self._record_placement(

@@ -1,11 +1,13 @@
-"""Defines what a backup file contains, and converts it to and from bytes.
+"""Defines what a backup file contains, and converts the contents to and from bytes.
 
-`mesosctl backup` writes such a file. `mesosctl state export` writes one that has only the files of the control machine
-(where mesosctl runs), without the cluster's data. `Contents` is stored as compressed MessagePack, which `sealed.py`
-encrypts. The data of persistent volumes follow it as separate streams.
+`mesosctl backup` writes such a file. `mesosctl state export` writes the same format, but leaves out the cluster's data.
+An export thus has only the files of the "control machine", the machine on which mesosctl runs.
 
-A new field needs a default, so that old backups stay readable. A change that older releases would misread needs a new
-format number.
+`Contents` is stored as compressed MessagePack, which `sealed.py` encrypts. After the contents, the file has a separate
+stream for the data of each persistent volume.
+
+A new field needs a default, so that old backups stay readable. If older versions of mesosctl would misread a change,
+the file needs a new format number.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ class Znode(msgspec.Struct, frozen=True, omit_defaults=True):
     acl: tuple[tuple[int, str, str], ...] = ()
     """The permissions, scheme and id of each ACL entry.
 
-    They are saved only for nodes outside the trees of Mesos and Marathon.
+    The ACL is saved only for nodes that belong to neither Mesos nor Marathon.
     """
 
 
@@ -52,28 +54,28 @@ class Data(msgspec.Struct, frozen=True):
     """The cluster's data in ZooKeeper."""
 
     mesos: Nodes
-    """The masters' nodes. Paths are relative to the masters' root node, whose own path is ""."""
+    """The Mesos masters' nodes. Paths are relative to the masters' root node, which itself has the path ""."""
     marathon: Nodes
     """Marathon's nodes, with paths relative to Marathon's root node."""
     others: Nodes = {}
-    """All other nodes."""
+    """The nodes that belong to neither Mesos nor Marathon."""
     foreign: tuple[str, ...] = ()
     """The names of the trees that were left out, because they belong to another ZooKeeper user."""
 
 
 class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
-    """A persistent volume that the backup includes. Its data follow the contents as a tar stream."""
+    """A persistent volume that the backup includes. Its data is a tar stream after the `Contents`."""
 
     app: str
     instance: str
     path: str
-    """The path that identifies it among the volumes of its instance."""
+    """The path that distinguishes this volume from the other volumes of the same instance."""
     id: str
-    """Its persistence id in Mesos."""
+    """The volume's persistence id in Mesos."""
     host: str
     used_bytes: int | None = None
     is_live: bool = False
-    """Whether its task was running during the backup, so that the copy may be inconsistent."""
+    """Whether the volume's task was running during the backup, so that the copy may be inconsistent."""
 
 
 class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,9 +84,9 @@ class UnsavedInstance(msgspec.Struct, frozen=True, kw_only=True):
     app: str
     instance: str
     host: str
-    """The hostname of its agent, or "" if it had none."""
+    """The hostname of the instance's agent, or "" if the instance had no agent."""
     reason: str
-    """A value of `partial.Gap`, or an unknown value that a later release has written."""
+    """Why the volumes are missing: a value of the enum `partial.Gap`, or an unknown value from a newer mesosctl."""
 
 
 class Contents(msgspec.Struct, frozen=True):
@@ -99,7 +101,7 @@ class Contents(msgspec.Struct, frozen=True):
     files: Mapping[str, BackupFile]
     """The files that the inventory refers to, by their paths relative to the inventory's folder."""
     state: Mapping[str, BackupFile]
-    """The files in the control machine's state folder for the cluster, by name."""
+    """The files in the cluster's state folder, where the control machine keeps keys and passwords, by file name."""
     data: Data | None = None
     """The cluster's data, or None in a file from `mesosctl state export`."""
     volumes: tuple[SavedVolume, ...] = ()

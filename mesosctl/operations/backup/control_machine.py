@@ -1,17 +1,16 @@
-"""Exports and imports the files that the control machine, where mesosctl runs, has about a cluster.
+"""Exports and imports the files about a cluster that mesosctl keeps on the machine where it runs.
 
-These are the inventory, the files that it refers to, and the files in the cluster's state folder. `collect` reads them
-for an export. `plan_import` compares an export with this machine by content, and yields what is missing, damaged or
-older here. `apply` writes those files. An SSH key that either machine has replaced is never brought back.
+These files are the inventory, the files that the inventory refers to, and the cluster's "state folder". The state
+folder holds SSH keys, known hosts, users and the audit log. It also holds the "vault", which has the cluster's
+certificates and passwords, and a copy of the "record" that the servers keep about their cluster. An "export" is a
+backup, or a file from `mesosctl state export`. Both contain all these files.
 
-Words used here:
+`collect` reads the files for an export. `plan_import` compares an export with this machine by content, and yields the
+files that are missing, damaged or older here. `apply` writes those files. An SSH key that has been replaced on either
+machine is never brought back.
 
-- export: a backup, or a file from `mesosctl state export`. Both contain these files.
-- state folder: a cluster's folder on this machine, with SSH keys, known hosts, users, the audit log and the vault.
-- vault: the cluster's certificates and passwords, in the file `state.secrets`.
-- cluster record: what the servers remember about their cluster, such as its id. The state folder has a copy.
-- operator's key: the SSH key with which this machine logs in to the hosts. The masters use the "nodes' key".
-- revision: a counter that tells which side has the newer version of a file that people edit (see `revisions.py`).
+For each file that people edit, a counter called its "revision" tells which machine has the newer version (see
+`revisions.py`).
 """
 
 from __future__ import annotations
@@ -57,15 +56,19 @@ from mesosctl.tasks.ssh.keys import extract_key
 MAX_FILE_BYTES = 1024 * 1024
 """The size limit in bytes for exporting a file that the inventory refers to. Secrets and keys are smaller."""
 KEPT_COPY_SUFFIX = ".before-import"
-"""The suffix of the copy that an import keeps of a file that it replaces."""
+"""When an import replaces a file, it keeps a copy of the old file under a name with this suffix."""
 _STATE_LAYOUT = ClusterState(Path())
-"""A state folder without a location, which only serves to look up the names of its files."""
+"""A `ClusterState` without a real folder, which is used only to look up the names of the files in a state folder."""
 REVISIONS = _STATE_LAYOUT.revisions.name
+"""The name of the file that lists the revisions."""
 OPERATOR_KEY = "operator's key"
+"""The name, in messages, of the SSH key with which this machine logs in to the hosts."""
 PERSONAL_KEY = "personal-key"
-"""The id with which the user accepts the personal SSH keys in an export: `--accept personal-key`."""
+"""The id with which the user allows an import of personal SSH keys: `--accept personal-key`."""
 INVENTORY = "inventory"
-"""The name of the inventory among the revisions. It is fixed, because each machine may name the file differently."""
+"""The key of the inventory in the list of revisions. It is fixed, because each machine may name the file
+differently.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +80,7 @@ class ImportedFile:
     what: str
     """A description of the change for the user."""
     keeps: bool = False
-    """Whether a copy of the file's current content is kept next to it."""
+    """Whether the import keeps a copy of the file's current content next to the new file."""
 
 
 class NamedFiles(NamedTuple):
@@ -86,13 +89,16 @@ class NamedFiles(NamedTuple):
     exported: list[Path]
     """The small files in the inventory's folder. Only these are exported."""
     personal: list[Path]
-    """The user's own files from ~/.ssh, including links to them and copies of their keys."""
+    """The user's own files in ~/.ssh, links to these files, and copies of the user's private keys."""
     others: list[Path]
     """The files that are outside the inventory's folder, or too large."""
 
 
 def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Data | None = None) -> Contents:
-    """Return the contents of an export: this machine's files, and the cluster's `data` if given. Raises OSError."""
+    """Return the contents of an export: this machine's files, and the cluster's `data` if given.
+
+    `loaded` is the parsed inventory, which lists the files that the inventory refers to. Raises OSError.
+    """
     folder = inventory.absolute().parent
     contents = Contents(
         cluster=cluster.name,
@@ -119,9 +125,10 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
 def find_state_folder(contents: Contents, inventory: Path | None = None) -> ClusterState:
     """Return the state folder on this machine that belongs to the cluster of an export.
 
-    Several clusters may have the same name, each with its own folder. If `inventory` describes a cluster of that name
-    whose hosts this machine already knows, its folder is used. Otherwise the folder is found by the id in the export's
-    cluster record, or by the export's servers if it has no record.
+    Several clusters may have the same name, and each has its own folder. If `inventory` describes a cluster with the
+    export's name, and this machine already knows some of its hosts, return that cluster's folder. Otherwise find the
+    folder by the cluster id in the export's record. If the export has no record, find the folder by the export's list
+    of servers.
     """
     name = contents.cluster
     if inventory and inventory.exists():
@@ -132,6 +139,7 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
             if not known_routes.isdisjoint(folders.collect_routes(cluster.hosts)):
                 return ClusterState(cluster.state_dir)
 
+    # The first cluster with a given name gets the default folder. Later clusters with that name get further folders.
     first_folder = list_folders_named(name)[0]
     record = parse_record(_decode_file(dict(contents.state), first_folder.record.name))
     if not record:
@@ -141,9 +149,9 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
     if matching_folder := find_folder_with_id(name, [record.id]):
         return matching_folder
 
-    # No folder has this cluster's id. If the first folder has no record, an earlier release may have created it for
-    # this cluster, so use it. Should it belong to another cluster, the import will notice that the CA differs, and
-    # refuse. If the first folder has another cluster's record, take an unused folder.
+    # No folder has this cluster's id. Older versions of mesosctl stored no record, so a default folder without a record
+    # may well belong to this cluster. Use that folder. If it belongs to another cluster after all, the import will
+    # notice that the CA differs, and refuse. If the default folder has another cluster's record, take an unused folder.
     if not read_cached(first_folder):
         return first_folder
     return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
@@ -160,7 +168,9 @@ def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
 
 @contextmanager
 def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
-    """Lock this machine's files of the cluster against other operations. Raises RefusedError if one is running."""
+    """Lock the cluster's state folder against other mesosctl commands. Raises RefusedError if another command is
+    running.
+    """
     # The lock only needs the cluster's name and folder, and there may be no valid inventory yet.
     placeholder = DeclaredCluster(
         name=contents.cluster, hosts=(), path=inventory, state_dir=find_state_folder(contents, inventory).folder
@@ -191,8 +201,8 @@ def classify_referenced_files(inventory: Path, loaded: Loaded) -> NamedFiles:
 def find_withheld_files(contents: Contents, inventory: Path, accepted: Collection[str]) -> dict[str, Path]:
     """Return the files of an export that an import will not write, as a mapping from their names to local paths.
 
-    These are personal SSH keys, which releases up to 0.5.0 exported. The user can import them with `--accept
-    personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
+    These files are personal SSH keys, which mesosctl exported up to version 0.5.0. The user can import them with
+    `--accept personal-key`, but even then no existing file in the user's ~/.ssh is replaced.
     """
     files = {}
     for name, file in contents.files.items():
@@ -212,7 +222,9 @@ def find_missing_files(inventory: Path) -> list[Path]:
 
 
 def describe_export(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
-    """Yield a line for each group of files that an export includes, and a "not …" line for each that it lacks."""
+    """Yield a line for each group of files that an export includes, and a line "not …" for each group that it leaves
+    out.
+    """
     yield f"the inventory {inventory}"
     if contents.files:
         yield f"files that it refers to: {', '.join(contents.files)}"
@@ -246,7 +258,9 @@ def list_registry_names(contents: Contents) -> list[str]:
 
 
 def list_user_names(contents: Contents) -> list[str]:
-    """Return the names of the active users in an export, or none if its list of users is missing or damaged."""
+    """Return the names of the active users in an export. The result is empty if the list of users is missing or
+    damaged.
+    """
     with suppress(KeyError, ValueError):
         listed = parse_users(contents.state[_STATE_LAYOUT.users.name].content)
         return sorted(user.name for user in listed if user.is_active)
@@ -254,13 +268,14 @@ def list_user_names(contents: Contents) -> list[str]:
 
 
 def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:
-    """Yield the files that must be written for this machine to have everything that an export has.
+    """Yield the files that must be written so that this machine has everything in an export.
 
     `inventory` is the path at which the inventory is to be stored. `accepted` has the ids that the user gave to
-    `--accept`. Raises RefusedError if this machine has another cluster's inventory or CA there, or if the export's
-    files are damaged or come from a later release.
+    `--accept`. Raises RefusedError if this machine's inventory or CA belongs to another cluster, or if the export's
+    files are damaged or come from a newer mesosctl.
     """
-    # Only a later release that has changed the state folder's layout writes this file.
+    # This version of mesosctl writes no `format` file. A future version will write that file if it changes the layout
+    # of the state folder.
     if format_number := _decode_file(dict(contents.state), _STATE_LAYOUT.format.name):
         raise RefusedError(
             f"the control machine's files are in format {format_number.strip()}, which this release does not support",
@@ -277,8 +292,8 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
 
     state = find_state_folder(contents, inventory)
     newer_files = _find_newer_revisions(contents, _read_recorded_revisions(state))
-    # An invalid inventory counts as damaged only if the state folder is intact, because damaged secrets there also make
-    # the inventory invalid.
+    # An inventory also fails to load if the secrets in the state folder are damaged. So the inventory itself counts as
+    # damaged only if the state folder is intact.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
     yield from _plan_edited_file(
         inventory, contents.inventory, "inventory", is_news=INVENTORY in newer_files, is_damaged=is_damaged
@@ -304,8 +319,10 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
     with lock_state_folder(state):
         # Remember for which inventory this folder was imported, so that later commands choose the same folder.
         write_private(state.imported, f"{os.path.realpath(inventory)}\n")
+
         for change in files:
-            # Remember that this operator's key belongs to the machine that exported it.
+            # The operator's key is now shared with the machine that exported it. Note that, so that `mesosctl keys
+            # push` later gives this machine its own key.
             if change.path == state.operator_public:
                 write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -313,13 +330,15 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
                 keep_copy(change.path, KEPT_COPY_SUFFIX)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
+
     record_revisions(contents, inventory)
 
 
 def find_kept_files(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
-    """Return the inventory and the files that it refers to, if they differ from the export but were not replaced.
+    """Return the files that differ from the export, but that the import has not replaced.
 
-    That happens when they are newer on this machine, or when git tracks them.
+    Only the inventory and the files that it refers to are considered. Such a file is kept if it is newer on this
+    machine, or if git tracks it.
     """
     files = {inventory: contents.inventory}
     files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
@@ -350,7 +369,8 @@ def _list_exported_state_files(cluster: DeclaredCluster) -> list[Path]:
 def _is_exported(path: Path) -> bool:
     """Return whether an entry of the state folder belongs in an export.
 
-    Locks, hidden and temporary files, kept copies, and folders with downloads are useless on another machine.
+    Locks, hidden and temporary files, copies of replaced files, and folders with downloads are useless on another
+    machine.
     """
     return (
         path.is_file()
@@ -372,7 +392,8 @@ def _read_recorded_revisions(state: ClusterState) -> dict[str, Revision]:
 def _find_newer_revisions(contents: Contents, recorded: dict[str, Revision]) -> dict[str, Revision]:
     """Return the revisions in an export that this machine has not seen yet, by file name.
 
-    An export without revision numbers counts as older than any revision that this machine has recorded.
+    An old export may have no revision numbers. Its files then count as older than any revision that this machine has
+    recorded.
     """
     has_revision_numbers = REVISIONS in contents.state
 
@@ -385,7 +406,9 @@ def _find_newer_revisions(contents: Contents, recorded: dict[str, Revision]) -> 
 
 
 def _compute_revisions(contents: Contents) -> dict[str, Revision]:
-    """Return the revisions of an export's inventory, of the files that it refers to, and of its known_hosts."""
+    """Return the current revisions of an export's inventory, of the inventory's referenced files, and of
+    known_hosts.
+    """
     files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
     files |= {name: file for name, file in contents.state.items() if name == _STATE_LAYOUT.known_hosts.name}
     recorded = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
@@ -395,10 +418,10 @@ def _compute_revisions(contents: Contents) -> dict[str, Revision]:
 def _plan_edited_file(
     path: Path, file: BackupFile, what: str, *, is_news: bool, is_damaged: bool = False
 ) -> Iterator[ImportedFile]:
-    """Yield the import of a file that people edit, if the local one is missing, older, damaged or empty.
+    """Yield the import of a file that people edit, if the local file is missing, older, damaged or empty.
 
-    `is_news` says whether the export has a revision that this machine has not seen. It is ignored if git tracks the
-    file, because changes then arrive through git, and the export may well be behind.
+    `is_news` says whether the export has a revision that this machine has not seen. The flag is ignored if git tracks
+    the file, because changes then arrive through git, and the export may well be outdated.
     """
     is_news = is_news and not is_in_git(path)
     if not path.exists():
@@ -434,9 +457,10 @@ def _read_intact_vault(state: ClusterState) -> Vault | None:
 
 
 def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
-    """Yield the imports of the vault, merged with this machine's, and of the files that are derived from it.
+    """Yield the imports of the vault and of the files that are derived from it, such as ca.pem.
 
-    Raises RefusedError if the export's vault is damaged, or if it has an unrelated CA and `may_replace` is false.
+    The export's vault is first merged with this machine's vault. Raises RefusedError if the export's vault is damaged,
+    or if it has an unrelated CA and `may_replace` is false.
     """
     if state.secrets.name not in contents.state:
         return
@@ -452,7 +476,8 @@ def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: b
 
     what = "certificates and passwords"
     for path, text in vault.render_vault_files(state, merged).items():
-        # Copy the export's file as it is if possible, because a later release may have written more fields.
+        # `state.secrets` is the vault's own file. Copy the exported file unchanged if possible, because a newer
+        # mesosctl may have written fields that this version would drop.
         is_theirs = path == state.secrets and merged == theirs
         file = contents.state[path.name] if is_theirs else BackupFile(text.encode(), time.time())
         if not path.exists():
@@ -471,7 +496,8 @@ def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: b
 def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
     """Yield the imports of everything in the state folder except the vault: first the SSH keys, then the other files.
 
-    `has_newer_hosts` says whether the export's known_hosts is newer than this machine's.
+    There are two SSH keys. This machine logs in to the hosts with the operator's key, and the masters log in with the
+    nodes' key. `has_newer_hosts` says whether the export's known_hosts is newer than the local known_hosts.
     """
     theirs = dict(contents.state)
     revoked = {
@@ -484,11 +510,11 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
         (state.operator_key, state.operator_public, OPERATOR_KEY),
         (state.node_key, state.node_public, "nodes' key"),
     ):
-        # Take the private key and its companions, such as `.pub`, out of `theirs`.
+        # Take the private key and its companions, such as `.pub`, out of `exported_files`.
         key_files = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
         if private == state.operator_key and state.inventories.exists() and not private.exists():
-            # `state.inventories` exists once this machine has worked with the cluster. It has done so without an
-            # operator's key, so it need not borrow a colleague's.
+            # `state.inventories` exists once this machine has worked with the cluster. The machine has managed without
+            # an operator's key so far, so it does not need a colleague's key.
             continue
         yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
@@ -503,7 +529,7 @@ def _plan_ssh_key(
 ) -> Iterator[ImportedFile]:
     """Yield the export's files of one SSH key, if this machine's key is missing, damaged or revoked.
 
-    `key_files` has those files by name. Nothing is yielded if the export's key has been revoked.
+    `key_files` has the exported files of this key, by name. Nothing is yielded if the exported key has been revoked.
     """
     local_key = extract_key("\n".join(_read_lines(public)))
     is_usable = private.name in key_files and extract_key(_decode_file(key_files, public.name).strip()) not in revoked
@@ -517,10 +543,10 @@ def _plan_ssh_key(
 def _plan_state_file(
     state: ClusterState, name: str, file: BackupFile, *, has_newer_hosts: bool
 ) -> Iterator[ImportedFile]:
-    """Yield the import of one file of the state folder, if it adds anything.
+    """Yield the import of one file of the state folder, if the export has anything that the local file lacks.
 
-    A missing file is copied. If both machines have the file and it is of a known kind, the two are merged. Any other
-    existing file records an operation in progress on this machine, and stays as it is.
+    A missing file is copied. If both machines have one of the files listed below, the two versions are merged. Any
+    other existing file belongs to an unfinished operation on this machine, such as a drain, and is not changed.
     """
     path, text = state.folder / name, file.content.decode(errors="replace")
     if not path.exists():
@@ -538,14 +564,14 @@ def _plan_state_file(
 
 
 def _merge_lines(path: Path, theirs: str) -> list[str]:
-    """Return the lines of a local file, followed by the lines of `theirs` that it lacks."""
+    """Return the lines of a local file, followed by the lines of `exported_text` that the local file lacks."""
     return list(_read_lines(path) | dict.fromkeys(theirs.splitlines()))
 
 
 def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
-    """Yield an import that sets a file to `lines`, unless the file already has all of them.
+    """Yield an import that sets a file to `lines`, unless the file already has all these lines.
 
-    If the file would lose a line, a copy of it is kept.
+    If the file would lose a line, a copy of the old file is kept.
     """
     present = _read_lines(path)
     if added := [line for line in lines if line not in present]:
@@ -555,7 +581,7 @@ def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
 
 
 def _plan_users_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
-    """Yield the merged list of users, if it differs from this machine's. A damaged list counts as empty."""
+    """Yield the merged list of users, if it differs from the local list. A damaged list counts as empty."""
     ours: Users = ()
     with suppress(ValueError):
         ours = parse_users(path.read_bytes())
@@ -565,7 +591,9 @@ def _plan_users_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
 
 
 def _plan_secret_keys_file(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
-    """Yield the merged keys that encrypt the apps' secrets, if the export has any that this machine lacks."""
+    """Yield the merged file of the keys that encrypt the apps' secrets, if the export has a key that this machine
+    lacks.
+    """
     present = path.read_bytes()
     ours = parse_keys(present)
     if (merged := merge_keys(ours, parse_keys(file.content))) != ours:
@@ -575,7 +603,7 @@ def _plan_secret_keys_file(path: Path, file: BackupFile) -> Iterator[ImportedFil
 
 
 def _describe_addition(name: str, added: list[str]) -> str:
-    """Return the user's description of what the state file `name` gains, such as "3 host keys"."""
+    """Describe for the user what the state file `name` gains, such as "3 host keys"."""
     if name == _STATE_LAYOUT.secret_keys.name:
         return "keys of the apps' secrets: new"
     if name == _STATE_LAYOUT.users.name:
@@ -596,9 +624,9 @@ def _describe_addition(name: str, added: list[str]) -> str:
 
 
 def _merge_known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
-    """Return the lines of the local and the exported known_hosts. For a host that both have, the newer file wins.
+    """Return the merged lines of the local and the exported known_hosts. If both list a host, the newer file wins.
 
-    `is_newer` says whether the exported file is the newer one.
+    `is_newer` says whether the exported file is newer than the local file.
     """
     mine, theirs = list(_read_lines(path)), file.content.decode(errors="replace").splitlines()
     newer, older = (theirs, mine) if is_newer else (mine, theirs)
