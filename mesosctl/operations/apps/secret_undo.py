@@ -112,6 +112,7 @@ class SecretUndo:
         try:
             client.roll_back(secret)
         except (Exists, NotFound):
+            # Someone else has set or removed the secret since the release began.
             return SecretRollback(name=secret.name, fate=SecretFate.SUPERSEDED, apps=apps)
         return SecretRollback(name=secret.name, fate=SecretFate.RESTORED, apps=apps)
 

@@ -264,13 +264,13 @@ class DeploymentTracker:
             self.emit(LeftRunning(title=title))
         return title
 
-    def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
+    def _advise_after_interrupt(self, deployment: Deployment, app_ids: Sequence[str]) -> None:
         """Tell the user after Ctrl-C that the deployment continues, and how to cancel it.
 
         `app_ids` are the deployment's apps. `mesosctl app cancel` accepts any one of them, so the first is suggested.
         If `app_ids` is empty, no command is suggested.
         """
-        undo = f"; to roll it back: {self.connection.format_command(f'cancel {cancellable[0]}')}" if cancellable else ""
+        undo = f"; to roll it back: {self.connection.format_command(f'cancel {app_ids[0]}')}" if app_ids else ""
         self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
 
     def _explain_failure(self, error: DeploymentError) -> None:

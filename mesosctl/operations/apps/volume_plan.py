@@ -188,21 +188,21 @@ class VolumePlanner:
 
     def plan(self, reported_volumes: Collection[str]) -> VolumePlan:
         """Return the plan. `reported_volumes` has the persistence ids of the volumes that the leaving agent reports."""
-        fates: list[VolumeMove | VolumeLoss | Hindrance] = []
+        outcomes: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
-                fates.append(self._decide_fate(resident, resident.site, reported_volumes))
+                outcomes.append(self._decide_fate(resident, resident.site, reported_volumes))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
                 # An interrupted move has already switched this instance to its copy. Only the old volumes are left on
                 # the leaving agent.
                 assert resident.site
                 assert resident.spare
-                fates.append(_make_move(resident, resident.spare, resident.site.host, is_copied=True))
+                outcomes.append(_make_move(resident, resident.spare, resident.site.host, is_copied=True))
 
         return VolumePlan(
-            moves=tuple(fate for fate in fates if isinstance(fate, VolumeMove)),
-            losses=tuple(fate for fate in fates if isinstance(fate, VolumeLoss)),
-            hindrances=tuple(fate for fate in fates if isinstance(fate, Hindrance)),
+            moves=tuple(outcome for outcome in outcomes if isinstance(outcome, VolumeMove)),
+            losses=tuple(outcome for outcome in outcomes if isinstance(outcome, VolumeLoss)),
+            hindrances=tuple(outcome for outcome in outcomes if isinstance(outcome, Hindrance)),
         )
 
     def _decide_fate(

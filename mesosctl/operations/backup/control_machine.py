@@ -140,10 +140,10 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
                 return ClusterState(cluster.state_dir)
 
     # The first cluster with a given name gets the default folder. Later clusters with that name get further folders.
-    first_folder = list_folders_named(name)[0]
-    record = parse_record(_decode_file(dict(contents.state), first_folder.record.name))
+    default_folder = list_folders_named(name)[0]
+    record = parse_record(_decode_file(dict(contents.state), default_folder.record.name))
     if not record:
-        servers = _decode_file(dict(contents.state), first_folder.members.name).splitlines()
+        servers = _decode_file(dict(contents.state), default_folder.members.name).splitlines()
         return find_likeliest_folder(name, set(servers), inventory or Path())
 
     if matching_folder := find_folder_with_id(name, [record.id]):
@@ -152,8 +152,8 @@ def find_state_folder(contents: Contents, inventory: Path | None = None) -> Clus
     # No folder has this cluster's id. Older versions of mesosctl stored no record, so a default folder without a record
     # may well belong to this cluster. Use that folder. If it belongs to another cluster after all, the import will
     # notice that the CA differs, and refuse. If the default folder has another cluster's record, take an unused folder.
-    if not read_cached(first_folder):
-        return first_folder
+    if not read_cached(default_folder):
+        return default_folder
     return next(state for state in folders.generate_further_folders(name) if not read_known_routes(state))
 
 
@@ -466,29 +466,33 @@ def _plan_vault_files(state: ClusterState, contents: Contents, *, may_replace: b
         return
 
     try:
-        theirs = vault.parse(contents.state[state.secrets.name].content)
+        exported_vault = vault.parse(contents.state[state.secrets.name].content)
     except ValueError:
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
 
-    ours = _read_intact_vault(state)
-    merged = vault_merge.merge_vaults(ours, theirs, may_replace=may_replace) if ours else theirs
+    local_vault = _read_intact_vault(state)
+    merged = (
+        vault_merge.merge_vaults(local_vault, exported_vault, may_replace=may_replace)
+        if local_vault
+        else exported_vault
+    )
 
     what = "certificates and passwords"
     for path, text in vault.render_vault_files(state, merged).items():
         # `state.secrets` is the vault's own file. Copy the exported file unchanged if possible, because a newer
         # mesosctl may have written fields that this version would drop.
-        is_theirs = path == state.secrets and merged == theirs
-        file = contents.state[path.name] if is_theirs else BackupFile(text.encode(), time.time())
+        can_copy_exported_file = path == state.secrets and merged == exported_vault
+        file = contents.state[path.name] if can_copy_exported_file else BackupFile(text.encode(), time.time())
         if not path.exists():
             yield ImportedFile(path, file, f"{what}: new")
         elif path != state.secrets and path.read_bytes() != file.content:
             yield ImportedFile(path, file, f"{what}: replaced")
-        elif path == state.secrets and merged != ours:
+        elif path == state.secrets and merged != local_vault:
             yield ImportedFile(
                 path,
                 file,
-                _describe_replacement(path, what, "replaced" if ours else "damaged, and replaced"),
+                _describe_replacement(path, what, "replaced" if local_vault else "damaged, and replaced"),
                 keeps=True,
             )
 
@@ -499,9 +503,10 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
     There are two SSH keys. This machine logs in to the hosts with the operator's key, and the masters log in with the
     nodes' key. `has_newer_hosts` says whether the export's known_hosts is newer than the local known_hosts.
     """
-    theirs = dict(contents.state)
+    exported_files = dict(contents.state)
     revoked = {
-        extract_key(line) for line in _merge_lines(state.replaced_keys, _decode_file(theirs, state.replaced_keys.name))
+        extract_key(line)
+        for line in _merge_lines(state.replaced_keys, _decode_file(exported_files, state.replaced_keys.name))
     }
     if record := read_cached(state):
         revoked.update(record.revoked_keys)
@@ -511,7 +516,9 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
         (state.node_key, state.node_public, "nodes' key"),
     ):
         # Take the private key and its companions, such as `.pub`, out of `exported_files`.
-        key_files = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
+        key_files = {
+            name: exported_files.pop(name) for name in list(exported_files) if name.partition(".")[0] == private.name
+        }
         if private == state.operator_key and state.inventories.exists() and not private.exists():
             # `state.inventories` exists once this machine has worked with the cluster. The machine has managed without
             # an operator's key so far, so it does not need a colleague's key.
@@ -519,7 +526,7 @@ def _plan_state_files(state: ClusterState, contents: Contents, *, has_newer_host
         yield from _plan_ssh_key(private, public, key_files, revoked, what)
 
     # The vault's files and the revisions are imported elsewhere.
-    for name, file in theirs.items():
+    for name, file in exported_files.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
             yield from _plan_state_file(state, name, file, has_newer_hosts=has_newer_hosts)
 
@@ -563,9 +570,9 @@ def _plan_state_file(
         yield from _plan_line_file(path, _merge_known_hosts(path, file, is_newer=has_newer_hosts))
 
 
-def _merge_lines(path: Path, theirs: str) -> list[str]:
+def _merge_lines(path: Path, exported_text: str) -> list[str]:
     """Return the lines of a local file, followed by the lines of `exported_text` that the local file lacks."""
-    return list(_read_lines(path) | dict.fromkeys(theirs.splitlines()))
+    return list(_read_lines(path) | dict.fromkeys(exported_text.splitlines()))
 
 
 def _plan_line_file(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
