@@ -1,9 +1,11 @@
 """The commands `mesosctl job apply` and `mesosctl job destroy`, which change the jobs that Marathon stores.
 
-They only parse their arguments. The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints it.
+The commands only parse their arguments. The work is done in `operations/apps/jobs.py`, and `cli/output/jobs.py` prints
+the plans and results.
 
-`job apply` refuses a definition that is probably a mistake, unless `--accept` lists the id of that mistake
-(`accepted`). It never asks for confirmation, and so ignores `--yes` (`needless_yes_option`).
+`job apply` refuses a definition that looks like a mistake. The user can override that with `--accept ID`, and the
+command gets these ids as `accepted`. `job apply` never asks for confirmation, but `ignored_yes_option` lets a script
+pass `--yes` anyway.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """The command `mesosctl dev` and its subcommands, which run a small cluster on the local machine.
 
-The cluster is a master, an agent and Marathon as ordinary processes, and starts in seconds. The package `mesosctl.dev`,
-which is imported as `cluster`, manages those processes. This module parses the options and prints the results.
+The cluster consists of a master, an agent and Marathon. They run as ordinary processes, and start in seconds. The
+package `mesosctl.dev` manages those processes, and is imported here as `cluster`. This module parses the options and
+prints the results.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
         cluster.stop(dev_cluster)
         return ExitCode.OK
 
-    # One of the programs has exited. That is an error, unless `mesosctl dev stop` has stopped it.
+    # One of the three programs has exited. That is an error, unless the user has run `mesosctl dev stop`.
     if cluster.was_stopped(dev_cluster):
         return ExitCode.OK
     log_tail = cluster.read_log_tail(dev_cluster, exited_program)
@@ -106,7 +107,7 @@ def _show_cluster(dev_cluster: cluster.DevCluster, heading: str, *, stop: str) -
     if not dev_cluster.docker:
         echo("Docker is not available, so apps with images cannot run.")
 
-    # The example command includes Marathon's address. Without it, the command would go to another cluster if it were
-    # pasted in a folder that has an inventory.
+    # The example passes Marathon's address with -m. Otherwise a user who pastes it in a folder with an inventory would
+    # start the app on that inventory's cluster.
     echo(f"Run an app:  mesosctl app run -m {marathon} --id /hello --cmd 'echo Hello; sleep 1d'")
     echo(f"Stop it:     {stop}")

@@ -1,8 +1,8 @@
 """The command group `mesosctl lab`, which manages throw-away hosts on the local machine.
 
-A lab is a named set of Docker containers with systemd and sshd, on which users can try mesosctl and rehearse failures
-such as a power cut or a network partition. The package `mesosctl.lab`, which is imported as `labs`, does the work. This
-module parses the options and prints the results.
+A lab is a named set of Docker containers with systemd and sshd. Users can try mesosctl on these hosts, and rehearse
+failures such as a power cut or a network partition. The package `mesosctl.lab` does the work, and is imported here as
+`labs`. This module parses the options and prints the results.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ name_option = click.option("--name", default="lab", show_default=True, metavar="
 
 
 class _LabGroup(click.Group):
-    """A click group whose help lists `up` and `down` first, in a section of their own, since everybody needs them."""
+    """A click group whose help lists the two essential commands, `up` and `down`, first and in a separate section."""
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         basic = ("up", "down")
@@ -128,7 +128,8 @@ def up(
 def _parse_from_option(image: str, *, baked: bool) -> labs.UserImage:
     """Return the image that `--from` selects.
 
-    Raises UsageError if `--release` or `--baked` is given too, since those apply only to the lab's own images.
+    Raises UsageError if `--release` or `--baked` is given too. Those options apply only to mesosctl's built-in Debian
+    images.
     """
     source_of = click.get_current_context().get_parameter_source
     if source_of("release") is not ParameterSource.DEFAULT:
@@ -139,7 +140,10 @@ def _parse_from_option(image: str, *, baked: bool) -> labs.UserImage:
 
 
 def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
-    """Print the new lab's inventory, or the path that it was written to. Warn that the inventory has no passwords."""
+    """Print the new lab's inventory, or the inventory's path if it was written to a file.
+
+    Then warn that the inventory has no passwords.
+    """
     if inventory:
         names = ", ".join(host.name for host in new_lab.hosts)
         echo(f"up: {names}; the inventory is {inventory}")
@@ -156,7 +160,7 @@ def list_(output: str) -> None:
 
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
-    """Print a table with a row for each host of each lab. A lab that has no hosts is shown as left over."""
+    """Print a table with a row for each host of each lab. A lab without hosts gets one row that says "left over"."""
     rows: list[tuple[str, ...]] = []
     for listed_lab in existing:
         for host in listed_lab.hosts:
@@ -244,7 +248,7 @@ def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
 def heal(name: str, dry_run: bool) -> ExitCode:
     """Reconnect all hosts after `mesosctl lab partition`."""
     if dry_run:
-        # `cuts` has, for each host, the hosts from which it is cut off.
+        # `cuts()` maps each host to the hosts that it cannot reach.
         if any(labs.find(name).cuts().values()):
             return show_would_change("reconnect all hosts")
         echo("no host is cut off")
@@ -297,7 +301,7 @@ def _lab_exists(name: str) -> bool:
 
 
 def _format_host_names(name: str, hosts: Sequence[str]) -> str:
-    """Return the names of these hosts of the lab `name`, joined by commas.
+    """Return the given hosts' names, joined by commas. `lab_name` is the name of their lab.
 
     Raises UsageError if the lab has no such host, so that a dry run fails as the real command would.
     """
@@ -309,15 +313,16 @@ def _format_host_names(name: str, hosts: Sequence[str]) -> str:
 def _show_progress() -> Iterator[Progress]:
     """Yield a function that prints progress messages to standard error.
 
-    On a terminal, each message overwrites the one before, and the last is erased at the end. Otherwise, each message
-    gets its own line.
+    On a terminal, each message overwrites the previous message, and the last message is erased at the end. Otherwise,
+    each message gets its own line.
     """
     if not sys.stderr.isatty():
         yield lambda text: echo(f"lab: {text}", err=True)
         return
 
-    # `\r\033[K` erases the line. Its four characters take no room, so they are added to the width. A message is cut to
-    # fit, because one that wraps could not be erased.
+    # `\r\033[K` erases the current line. A message that wraps onto a second line could not be erased, so each message
+    # is cut to the terminal's width. The `+ 4` allows for the four characters of `\r\033[K`, which take no room on the
+    # screen.
     width = shutil.get_terminal_size().columns - 1
     try:
         yield lambda text: echo(f"\r\033[Klab: {text} …"[: width + 4], err=True, nl=False)
@@ -345,6 +350,6 @@ def _build_lab_document(shown_lab: labs.Lab) -> dict[str, Any]:
 
 
 def _describe_host_state(host_lab: labs.Lab, host: labs.LabHost) -> str:
-    """Return whether a host is on or off, and from which hosts a network partition cuts it off."""
+    """Return whether a host is on or off. During a network partition, also list the hosts that it cannot reach."""
     cut_from = host_lab.cuts().get(host.name)
     return ("on" if host.running else "off") + (f", cut from {', '.join(cut_from)}" if cut_from else "")

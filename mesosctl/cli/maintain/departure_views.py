@@ -1,12 +1,13 @@
 """Prints the plans and results of `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster.
 
-A view (see `cli/view.py`) turns an operation's plan and outcome into text for people, and into a "document" for
-`--output json` or `yaml`. There are three kinds of plan. An `Update` reconfigures the hosts that stay. A `Departure`,
-the plan of `remove`, is an `Update` that also has the leaving host: its tasks and volumes (`holdings`), and how the
-tasks will move to other agents (`moves`). A `Succession`, the plan of `replace`, consists of the new host and the
-departure of the old one.
+A view (see `cli/view.py`) turns an operation's plan and outcome into text for people, and into a *document* for
+`--output json` or `yaml`. There are three kinds of plan:
 
-`plan.force` means that the leaving host is permanently lost, and is not contacted.
+- An `Update` reconfigures the hosts that stay.
+- A `Departure` is the plan of `remove`. It is an `Update` that also describes the leaving host. `holdings` has that
+  host's tasks and volumes, and `moves` tells how the tasks will move to other agents. `force` means that the host is
+  permanently lost, and will not be contacted.
+- A `Succession` is the plan of `replace`. It consists of the new host and the `Departure` of the old host.
 """
 
 from __future__ import annotations
@@ -90,8 +91,8 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
         _show_upgrade(plan, self.cluster)
 
     def show_outcome(self, plan: Update, outcome: Outcome) -> None:
-        # The vault has the certificates and passwords of a secured cluster. `exposed_to` lists the hosts that once held
-        # the servers' secrets, if those are still valid.
+        # Only a secured cluster has a `vault`, which holds its certificates and passwords. `exposed_to` lists the hosts
+        # that once held a password which is still in use.
         vault = self.cluster.vault
         needs_rotation = vault is not None and self.host in vault.exposed_to
         echo(f"\n{self.host} has been removed. Next: {_suggest_next_command(self.host, needs_rotation)}")
@@ -105,7 +106,7 @@ class FinishDepartureView(ClusterView[Update, Outcome]):
 
 
 def _list_fingerprints(plan: Succession) -> list[str]:
-    """Return the fingerprints of the new host's SSH host keys that mesosctl will start to trust."""
+    """Return the fingerprints of the new host's SSH keys. mesosctl will trust these keys from now on."""
     return [scan.key.fingerprint for scan in plan.host_keys if scan.key]
 
 
@@ -138,7 +139,7 @@ def _show_departure(plan: Departure, cluster: Cluster) -> None:
     if plan.force:
         echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
     else:
-        # `plan.kept` are the volumes that cannot move. Their data stay on the host.
+        # `plan.kept` lists the volumes that cannot move to another agent. The data of these volumes stay on the host.
         data = "all logs and all other data" if plan.kept else "all data and logs"
         echo(f"  {name}: everything that mesosctl installed will be removed, with {data}")
 
@@ -153,11 +154,13 @@ def _show_restarts(plan: Update) -> None:
 
 
 def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
-    """Print the restarts that involve the new host, and that the plan's dry runs cannot predict.
+    """Print the restarts that involve the new host.
 
-    The new host has no services yet, and mesosctl cannot examine it until its SSH host key is trusted.
+    The other restarts are predicted by dry runs on the hosts. A dry run cannot predict these: the new host has no
+    services yet, and mesosctl cannot examine the host until its SSH host key is trusted.
     """
     new, old = plan.new, plan.departure.host
+    # `plan.host_keys` is not empty if the new host's keys are not trusted yet.
     is_unexamined_agent = plan.host_keys and new.has(Role.AGENT)
     if is_unexamined_agent and cluster.proxy.configured and cluster.proxy.tools.docker:
         echo(f"  docker will restart on {new.name} for the proxy, if it already runs there")
@@ -170,13 +173,14 @@ def _show_restarts_of_successor(plan: Succession, cluster: Cluster) -> None:
 def _show_upgrade(plan: Update, cluster: Cluster) -> None:
     """Warn if reconfiguring the remaining hosts will also change the version of their software.
 
-    Unlike `mesosctl upgrade`, this does not try the new version on one host first (a canary), and cannot be rolled
-    back.
+    `mesosctl upgrade` tries a new version on one host first (the canary), and can be rolled back. An upgrade that
+    happens as a side effect has neither safeguard.
     """
     if not (upgrade := plan.upgrade):
         return
 
-    # The JSON or YAML document does not include the versions, so these lines are printed even with --output.
+    # `always` prints these lines even if --output asks for JSON or YAML, because the document does not include the
+    # versions.
     echo(
         "\nThis also changes the version of the cluster, without a canary and without a rollback.",
         wrap=True,
@@ -213,7 +217,7 @@ def _show_revocation(name: str, revoked: Revoked | None) -> None:
 
 
 def _show_kept_volumes(plan: Departure) -> None:
-    """Print the volumes that could not be moved, and whose data remain on the removed host."""
+    """Print the volumes that could not be moved. Their data remain on the removed host."""
     if lines := list(format_kept_volumes(plan)):
         echo("\n" + "\n".join(lines))
 
@@ -221,7 +225,7 @@ def _show_kept_volumes(plan: Departure) -> None:
 def _show_departed(cluster: Cluster, name: str, result: str) -> None:
     """Print the credentials that were revoked, the line `result`, and what to do next.
 
-    `cluster` is the cluster from before the operation, which still has the host `name`.
+    `cluster` is the cluster as it was before the operation, so it still includes the host `name`.
     """
     revoked = find_revoked_secrets(cluster, cluster.host(name))
     if revoked and (what := _describe_revoked(revoked)):

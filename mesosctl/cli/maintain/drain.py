@@ -1,7 +1,8 @@
-"""The commands `mesosctl drain`, which moves all tasks off a Mesos agent, and `mesosctl undrain`, which reverses that.
+"""The commands `mesosctl drain`, which moves all tasks off a Mesos agent, and `mesosctl undrain`, which ends a drain.
 
-The work is done in `operations/agents/drain.py`. Each command here has a view (see `cli/view.py`), which prints the
-operation's plan and outcome, and builds its JSON or YAML document. A plan is `pending` if it has anything to change.
+The work is done by the operations in `operations/agents/drain.py`. Each command has a view class (see `cli/view.py`).
+The view prints the operation's plan and outcome, and its method `document` builds the JSON or YAML output.
+`plan.pending` is true if the operation has anything to change.
 """
 
 from __future__ import annotations

@@ -1,8 +1,12 @@
 """Options and output that are shared by the commands that drain an agent: `drain`, `remove`, `replace` and `patch`.
 
-To drain an agent is to move its tasks to other agents. The plan for that is a `Moves`, with one `Move` for each app or
-pod that has tasks there. It also lists the active runs of jobs (`runs`), and the frameworks other than Marathon
-(`others`). This module prints such a plan as text, and converts it for JSON or YAML output.
+To drain an agent is to move its tasks to other agents. This module prints the plan for a drain as text, and converts
+the plan for JSON or YAML output. The plan is a `Moves`, with these parts:
+
+- `moves` has a `Move` for each app or pod with tasks on the agent. In a `Move`, `replaced` lists the tasks that get a
+  replacement before they are stopped, and `killed` counts the tasks that do not.
+- `runs` lists the runs of jobs that are active on the agent.
+- `others` lists the frameworks other than Marathon that have tasks on the agent.
 """
 
 from __future__ import annotations
@@ -21,7 +25,10 @@ from mesosctl.operations.apps.drain_plan import Move, Moves
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 host_options = run_options_without("limit", "timeout", "output")
-"""The usual options for working on hosts, without those that these commands lack or define themselves."""
+"""The usual options for working on hosts, except --limit, --timeout and --output.
+
+The commands either do not support these three, or define them differently.
+"""
 timeout_option = click.option(
     "--timeout",
     type=click.FloatRange(min=1),
@@ -60,7 +67,7 @@ def departure_options(host: str) -> Callable[[Function], Function]:
 
 
 def build_moves_document(plan: Moves | None) -> Fields:
-    """Return the JSON fields that list the tasks which will be moved or killed. Without a plan, the lists are empty."""
+    """Return the JSON fields that list the tasks to be moved or killed. The lists are empty if `plan` is None."""
     if not plan:
         return {"apps": [], "frameworks": [], "job_runs": []}
     return {
@@ -90,7 +97,7 @@ def build_runs_document(plan: Moves | None) -> list[dict[str, str]]:
 def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
     """Print which tasks will be moved, and which will be killed.
 
-    The apps in `except_for` are left out, because the caller describes them itself.
+    The apps in `except_for` are left out, because the caller prints its own lines about them.
     """
     killed = click.style("will be killed", fg="red")
     for move in plan.moves:

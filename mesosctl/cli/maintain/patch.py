@@ -1,8 +1,8 @@
 """The commands `mesosctl patch` and `mesosctl reboot`, which update and reboot hosts while the apps keep running.
 
-Both run the operation in `operations/patch/`. Its plan has one `Turn` for each host, which says what will be done there
-(`needs`), and how its tasks move to other agents when it is drained (`moves`). `PatchView` prints that plan and the
-outcome.
+Both commands run the operation in `operations/patch/`, and `PatchView` prints its plan and outcome. The plan has one
+`Turn` for each host. `turn.needs` lists the host's pending updates, and tells whether it needs a reboot. Before a
+reboot, the host's agent is *drained*: its tasks move to other agents, as described by `turn.moves`.
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ def _build_turn_document(turn: Turn) -> Fields:
 def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
     """Yield the lines of the plan: the hosts in order, each with its work and the effects on users.
 
-    The first host is marked as the canary, because the others are handled only if it succeeds.
+    The first host is marked as the canary, because the other hosts are handled only if the first one succeeds.
     """
     if plan.is_resumed:
         yield "This will continue a run that was interrupted."
@@ -127,7 +127,8 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
         yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_describe_work(turn)}"
         yield from (f"    {line}" for line in _describe_effects(turn, cluster))
 
-    # The first host, and all hosts with a role other than agent, are handled one at a time. The rest go in batches.
+    # The first host is handled alone, and so is each server (a host with any role other than agent). The remaining
+    # agents are handled in batches.
     plain_agents = sum(not is_server(turn.host) for turn in plan.turns[1:])
     size = min(plan.batch_size, plain_agents)
     if size > 1:
@@ -136,7 +137,8 @@ def _describe_plan(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 
 def _describe_work(turn: Turn) -> str:
     """Describe what will be done on a host: updates, a reboot, or only ending the drain of its agent."""
-    # `needs.reboot` is the reason for a reboot, or "". It is `ON_REQUEST` if the operator has simply asked for one.
+    # `needs.reboot` is the reason for a reboot, or "" if none is needed. The reason is `ON_REQUEST` if the operator has
+    # simply asked for a reboot.
     needs = turn.needs
     if not needs.updates:
         reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"
@@ -161,7 +163,7 @@ def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
     if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
         yield f"the ingress {down} during the reboot, because no other host has that role"
 
-    # Each role with the number of hosts that it needs to survive the reboot of one.
+    # A role keeps working during a reboot only if it has at least this many hosts.
     for role, redundant_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
         if turn.host.has(role) and len(cluster.with_role(role)) < redundant_count:
             yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"

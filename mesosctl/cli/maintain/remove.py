@@ -1,8 +1,10 @@
 """The commands `mesosctl remove` and `mesosctl replace`, which take a host out of the cluster permanently.
 
-The work is done in `operations/hosts/`, and `departure_views` prints it. Both commands also handle a host that is no
-longer in the inventory file. If an interrupted `remove` or `replace` has deleted it there (`has_left_inventory`), only
-the other hosts remain to be updated. If the operator has deleted it by hand, it is put back first.
+The work is done in `operations/hosts/`, and `departure_views` prints the plans and results.
+
+Both commands also handle a host that the inventory file no longer lists. That can have two reasons. An interrupted
+`remove` or `replace` may have deleted the entry (`has_left_inventory`), and then only the other hosts remain to be
+updated. Or the operator has deleted the entry by hand, and then the entry is restored first.
 """
 
 from __future__ import annotations
@@ -107,12 +109,13 @@ def _finish_departure(session: Session, name: str, action: str, *, yes: bool, dr
 
 
 def _restore_inventory_entry(session: Session, name: str) -> bytes | None:
-    """Put a host that the operator has deleted from the inventory back into the session's copy, so it can be removed.
+    """If the operator has deleted a member from the inventory, add it again, so that it can be removed properly.
 
-    The host's settings come from the cluster record, the list of members that the cluster's servers keep, which
-    `session.catch_up` fetches. Any other members that are missing from the inventory are put back too, with a warning.
+    Only the session's copy of the inventory is changed. The host's settings come from the cluster record, a list of
+    members that the cluster's servers keep. `session.catch_up` fetches that record. Any other members that are missing
+    from the inventory are added too, with a warning.
 
-    Returns the text of the restored inventory, or None if the host is still listed or is not a member.
+    Return the text of the restored inventory, or None if the host is still listed or is not a member.
     """
     record = None if session.cluster.has_host(name) else session.catch_up()
     relisted = membership.relist_members(session.cluster, record, name) if record else None

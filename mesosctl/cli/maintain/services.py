@@ -1,7 +1,7 @@
 """The commands `mesosctl start-cluster`, `stop-cluster` and `restart`, which control the cluster's services.
 
 The work is done by operations in `mesosctl.operations`. A view (see `cli/view.py`) prints an operation's plan and
-result. `ReportView` prints what has changed on each host, and its subclasses here add some lines to that.
+result. `ReportView` prints what has changed on each host, and the subclasses here add warnings and advice.
 """
 
 from __future__ import annotations
@@ -75,7 +75,11 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
 
 
 class StopView(ReportView[StopPlan, Outcome]):
-    """The view of `stop-cluster`. It adds what will stop working, and after what time tasks would be killed."""
+    """The view of `stop-cluster`.
+
+    Besides the plan, it prints what will stop working (`outages`). It also warns if tasks will be killed once the
+    services have been stopped for some time (`deadlines`).
+    """
 
     def show_plan(self, plan: StopPlan, *, dry_run: bool) -> None:
         super().show_plan(plan, dry_run=dry_run)
@@ -108,7 +112,7 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
 
 @dataclass
 class ServiceRestartView(ReportView[Plan, Outcome]):
-    """The view of `restart`, which ends with the command to run next."""
+    """The view of `restart`. Its output ends with a suggestion of the command to run next."""
 
     dry_run: bool
 

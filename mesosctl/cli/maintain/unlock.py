@@ -1,8 +1,8 @@
 """The command `mesosctl unlock`, which releases the locks that a killed run of mesosctl has left behind.
 
 Each command that changes hosts locks them first, so that two runs cannot interfere. The work is done in
-`operations/hosts/unlock.py`, and `UnlockView` prints it. The plan's `holders` tells, by host name, which run holds the
-lock of that host.
+`operations/hosts/unlock.py`, and `UnlockView` prints the plan and the result. `plan.holders` maps the name of each
+locked host to the run that holds its lock.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class UnlockView(ClusterView[UnlockPlan, Unlocked]):
             echo(describe_locks({name: plan.holders[name] for name in hosts}))
 
     def show_result(self, plan: UnlockPlan, outcome: Unlocked | None) -> None:
-        """Print which hosts were released, or that none was locked, and then the hosts that have failed."""
+        """Print which hosts were released, or that no host was locked. Then print the hosts that have failed."""
         report = get_final_report(plan, outcome)
         failures = report.failures if report else {}
         if outcome and outcome.released:

@@ -69,7 +69,10 @@ def upgrade(
 
 
 class UpgradeView(ReportView[UpgradePlan, Upgraded]):
-    """The view of `upgrade`. It prints the report of the hosts only if the upgrade was applied or a host has failed."""
+    """The view of `upgrade`.
+
+    The summary of what happened on the hosts is printed only if the upgrade was applied, or if a host has failed.
+    """
 
     def show_plan(self, plan: UpgradePlan, *, dry_run: bool) -> None:
         _show_upgrade_plan(self.cluster, plan)
@@ -121,7 +124,8 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
         for line in versions.format_rollback_changes(plan.before, plan.former):
             echo(line, wrap=True)
 
-        # `plan.former` describes the previous version. An agent's trash keeps destroyed volumes for a while.
+        # `plan.former` describes the previous version. `without_trash` lists the agents on which that version has no
+        # trash, the place where an agent keeps destroyed volumes for a while.
         if agents := list(plan.former.without_trash):
             self.session.warn(
                 f"{host_list(agents, width=60)}: the previous version has no trash. Destroyed volumes will be deleted "
@@ -142,7 +146,8 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
     """The view of `upgrade --finalize`."""
 
     def show_plan(self, plan: FinalizePlan, *, dry_run: bool) -> None:
-        # `plan.upgraded` is empty if no host has a previous version.
+        # `plan.upgraded` has the status of the hosts. It is empty if no host has kept a previous version, so that there
+        # is nothing to finalize.
         if plan.upgraded:
             for line in versions.format_current_versions(self.cluster, plan.upgraded):
                 echo(line, wrap=True)
@@ -150,7 +155,8 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
         super().show_plan(plan, dry_run=dry_run)
 
     def has_summary(self, plan: FinalizePlan, outcome: Outcome | None) -> bool:
-        # Show the report if a host has failed, because that host may be the only one that was upgraded.
+        # If a host has failed, show the report even if there seems to be nothing to finalize. The failed host may be
+        # the only host that was upgraded.
         report = get_final_report(plan, outcome)
         return bool(plan.upgraded or not report or report.failed)
 
@@ -164,8 +170,8 @@ class FinalizeView(ReportView[FinalizePlan, Outcome]):
 def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
     """Print which versions will change, which services will restart, and which hosts are the canaries.
 
-    A plan without canaries has nothing to upgrade. In that case, say that all hosts are up to date, unless one has
-    failed.
+    A plan has no canaries if there is nothing to upgrade. In that case, print that all hosts are up to date, unless a
+    host has failed.
     """
     if not plan.canaries:
         if not plan.report.failed:
@@ -188,7 +194,8 @@ def _show_upgrade_plan(cluster: Cluster, plan: UpgradePlan) -> None:
 
     for note, names_concerned in plan.notes.items():
         echo(f"{host_list(names_concerned, width=60)}: {note}", wrap=True)
-    # Hosts keep only one previous version, so this upgrade makes an earlier one final.
+    # Hosts keep only one previous version. If an earlier upgrade has not been finalized, this upgrade overwrites the
+    # version that was kept for its rollback.
     if plan.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True)
     echo(versions.describe_canaries(plan.canaries), wrap=True)
