@@ -300,12 +300,12 @@ def _lab_exists(name: str) -> bool:
     return any(existing_lab.name == name for existing_lab in labs.labs())
 
 
-def _format_host_names(name: str, hosts: Sequence[str]) -> str:
+def _format_host_names(lab_name: str, hosts: Sequence[str]) -> str:
     """Return the given hosts' names, joined by commas. `lab_name` is the name of their lab.
 
     Raises UsageError if the lab has no such host, so that a dry run fails as the real command would.
     """
-    named_lab = labs.find(name)
+    named_lab = labs.find(lab_name)
     return ", ".join(named_lab.host(host).name for host in hosts)
 
 

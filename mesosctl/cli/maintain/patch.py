@@ -164,7 +164,7 @@ def _describe_effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
         yield f"the ingress {down} during the reboot, because no other host has that role"
 
     # A role keeps working during a reboot only if it has at least this many hosts.
-    for role, redundant_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
-        if turn.host.has(role) and len(cluster.with_role(role)) < redundant_count:
+    for role, min_host_count in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
+        if turn.host.has(role) and len(cluster.with_role(role)) < min_host_count:
             yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"
             break
