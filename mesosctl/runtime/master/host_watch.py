@@ -1,24 +1,26 @@
 """Lets the Mesos master notice within seconds that an agent's host is lost (`--quick_agent_detection`).
 
-Apache Mesos' timeouts are long because a missed ping has many causes. Most of them leave the host's kernel running,
-and a kernel answers at once, whatever its programs do. It acknowledges data that is sent to a busy agent, and refuses
-connections to an agent that is restarting. So an agent that does not answer becomes a *suspect*, and its host is probed
-over TCP (`host_probe.py`). Only an agent whose host stays silent is marked unreachable early. The usual timers in
-`agents.py` keep running, and decide every other case.
+Apache Mesos waits long for an agent that misses its pings, because the agent may only be busy or restarting. But in
+those cases the host's kernel is still running, and a kernel answers at once. It acknowledges data that is sent to a
+busy agent, and refuses connections to an agent that is restarting. So an agent that does not answer becomes a
+*suspect*, and its host is probed over TCP (`host_probe.py`). If the host stays silent, the agent is marked unreachable
+early. Every other case is left to the usual, long timers in `agents.py`, which keep running.
 
-A firewall that drops probes looks like a lost host. So silence counts only if there is reason to expect an answer:
+A firewall that drops probes looks like a lost host. So silence counts only if a running host would have answered:
 
-    situation of the agent      why an answer is expected
-    its connection is open      Always: a running host acknowledges the pings, which pass any firewall.
-    it closed its connection    Only if its host has refused a probe since then, so that probes get through.
+    situation of the agent      when silence counts
+    its connection is open      Always. A running host acknowledges the pings on that connection.
+    it closed its connection    Only if its host has refused a probe since then, which shows that probes get through.
     missing after a failover    Only if the previous leader's probes reached it (`RegisteredAgent.answers_probes`).
 
-If many hosts are silent at once, the fault is probably with the network or this master. Their agents are then left to
-the usual timers, and stay so even if most of them come back later.
+An agent is missing after a failover if the previous leader stored it in the registry, the master's durable storage, but
+it has not registered with this master yet. `State.recovered` holds these agents.
+
+If many hosts are silent at once, the fault is probably with the network or this master. All these agents are then left
+to the usual timers. That decision stands for the agents that remain silent, even if most of the others come back.
 
 The watch works in *rounds* of `ROUND_SECONDS`. It counts rounds instead of reading a clock, so that a pause of the
-master does not look like silence of the agents. `State.recovered` has the agents that are missing after a failover:
-they are in the registry, the master's durable storage, but have not registered with this master yet.
+master does not look like silence of the agents.
 """
 
 from __future__ import annotations
@@ -41,16 +43,17 @@ ROUND_SECONDS = 2.0
 SILENT_PROBES = 4
 """A host is lost after this many unanswered probes in a row. It gets one probe each round."""
 PROBES_PER_ROUND = 200
-"""The most probes in one round, as each needs a file descriptor. If more hosts are suspected, they take turns."""
+"""The most probes in one round, as each needs a file descriptor. If there are more suspects, they take turns."""
 PINGS_PER_ROUND = 800
-"""Limits the pings in an idle cluster. In a cluster with more agents, each is pinged only every few rounds."""
+"""The most pings per round in an idle cluster. In a larger cluster, each agent is pinged only every few rounds."""
 MAX_ROUNDS_BETWEEN_PINGS = 9
 """The largest number of rounds between this module's pings to an agent.
 
-The usual pings of `agents.py` are more frequent than this, so the largest clusters need no extra ones.
+The usual pings of `agents.py` come more often than this, and their answers count here too. So in the largest clusters,
+this module sends no pings to agents that answer.
 """
 RETURN_ROUNDS = 10
-"""The rounds within which the agents of a small, otherwise healthy cluster register again after a failover."""
+"""How many rounds the agents of a small, healthy cluster need at most to register again after a failover."""
 
 
 class _Verdict(Enum):
@@ -67,7 +70,7 @@ class _Suspect:
 
     agent: RegisteredAgent
     answer_is_due: bool
-    """Whether its host would answer a probe if it were running, so that silence means something."""
+    """Whether the host would answer a probe if it were running. Otherwise a firewall may explain its silence."""
     verdict: _Verdict = _Verdict.OPEN
     silent_probes: int = 0
     last_probed: int = 0
@@ -75,10 +78,10 @@ class _Suspect:
 
 
 class HostWatch:
-    """Pings quiet agents, probes the hosts of those that do not answer, and reports the hosts that stay silent.
+    """Pings quiet agents, probes the hosts of agents that do not answer, and reports the hosts that stay silent.
 
-    `lost` is called with an agent whose host is lost. `learned` is called with an agent whose `answers_probes` has
-    changed, so that the new value can be stored.
+    There are two callbacks. `lost` is called with an agent whose host is lost. `learned` is called with an agent whose
+    `answers_probes` has changed, so that the new value can be stored.
     """
 
     def __init__(
@@ -102,11 +105,13 @@ class HostWatch:
         self._expected = 0
         """The number of agents in the registry when this master began to lead."""
         self._awaited: list[RegisteredAgent] = []
-        """The agents from the registry that become suspects if they stay missing while the others come back."""
+        """The agents from the registry that become suspects if they are still missing when most other agents are
+        back.
+        """
         self._unusual_returns: set[str] = set()
-        """The agents from the registry that came back, but have restarted or cannot be probed.
+        """The agents from the registry that came back, but that have restarted or do not answer probes.
 
-        They suggest that more has happened than a failover of the master.
+        Such agents suggest a wider outage than just a failover of the master.
         """
 
     def start(self) -> None:
@@ -139,7 +144,8 @@ class HostWatch:
     def on_disconnected(self, agent: RegisteredAgent) -> None:
         """Suspect an agent whose connection has closed.
 
-        That also happens when an agent restarts, so silence does not count until the host has refused a probe.
+        A restarting agent closes its connection too, and a firewall may drop the probes. So silence does not count
+        until the host has refused a probe.
         """
         if self._is_on:
             self._last_heard_round.pop(agent.id, None)
@@ -170,7 +176,7 @@ class HostWatch:
         """Count an unanswered probe of a suspect, or reset the count after any other result."""
         if answer is HostAnswer.SILENT:
             suspect.silent_probes += 1
-            # Without a reason to expect an answer, the cause may be a firewall.
+            # Nothing shows that probes can reach this host, so the cause may be a firewall.
             if not suspect.answer_is_due:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
                 self._set_answers_probes(suspect.agent, answers_probes=False)
@@ -179,8 +185,9 @@ class HostWatch:
         suspect.silent_probes = 0
         if answer is HostAnswer.REFUSED:
             suspect.answer_is_due = True
-        # A missing agent whose port accepts connections may be frozen. Probing it until its usual timeout, ten minutes,
-        # would fill the port's listen queue, and from then on the host would look silent.
+        # A missing agent whose port accepts connections may be frozen, and never take them from its listen queue.
+        # Further probes during the usual ten-minute timeout would fill that queue, and the host would then look silent.
+        # So stop probing.
         if answer is HostAnswer.ALIVE and suspect.agent.id in self._state.recovered:
             suspect.verdict = _Verdict.LEFT_TO_TIMERS
 
@@ -209,7 +216,8 @@ class HostWatch:
     def _suspect_missing(self) -> None:
         """After a failover, suspect the agents that are still missing once most of the others are back.
 
-        If too many stay away for too long, leave them all to the usual timers.
+        If many agents are still missing after the time that they need to return, none is suspected. They are all left
+        to the usual timers.
         """
         if not self._is_more_than_a_failover():
             for agent in self._awaited:
@@ -217,13 +225,13 @@ class HostWatch:
                     self._suspects[agent.id] = _Suspect(agent, answer_is_due=True)
             self._awaited = []
         elif self._round >= RETURN_ROUNDS + 2 * self._rounds_between_pings():
-            # The agents have had enough time. Larger clusters get more, as they have more rounds between pings.
+            # The agents have had enough time. A larger cluster gets more time, as it has more rounds between pings.
             self._awaited = []
 
     def _is_more_than_a_failover(self) -> bool:
-        """Check whether so many agents are missing or came back unusually that a failover alone cannot explain it.
+        """Return whether a failover of the master cannot explain how many agents are missing or in `_unusual_returns`.
 
-        The network may be split, or the whole cluster may be starting.
+        In that case the network may be split, or the whole cluster may be starting.
         """
         return _is_too_many(len(self._state.recovered) + len(self._unusual_returns), self._expected)
 
@@ -237,8 +245,9 @@ class HostWatch:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
             return
 
-        # Hosts that fall silent at the same moment become suspects in different rounds, because agents are pinged at
-        # different times. Wait until all of them have been counted above, so that a network failure is recognized.
+        # When the network fails, many hosts fall silent at once. They still become suspects in different rounds,
+        # because agents are pinged at different times. So wait a few extra rounds, until the check above has counted
+        # all these hosts.
         required_silent_probes = SILENT_PROBES + self._rounds_between_pings() - 1
         for suspect in undecided:
             if suspect.silent_probes >= required_silent_probes and self._is_credible(suspect):
@@ -247,11 +256,10 @@ class HostWatch:
                 self._on_lost(suspect.agent)
 
     def _is_credible(self, suspect: _Suspect) -> bool:
-        """Check whether a suspect's silence can be believed.
+        """Return whether a suspect's silence really shows that its host is lost.
 
-        That needs another registered agent that still answers, which shows that this master is not the one that is cut
-        off. An agent that is missing after a failover is also given the benefit of the doubt if many others are
-        missing.
+        Some other registered agent must still be answering. Otherwise this master may be cut off itself. During a wider
+        outage, the silence of an agent that is missing after a failover is not trusted either.
         """
         if suspect.agent.id in self._state.recovered and self._is_more_than_a_failover():
             return False

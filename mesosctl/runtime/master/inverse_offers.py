@@ -1,9 +1,11 @@
 """Makes the Mesos master's inverse offers, which ask schedulers to leave agents that are scheduled for maintenance.
 
-Each framework that uses such an agent, or holds an offer of it, gets one inverse offer for the agent at a time. The
-next one follows when that inverse offer times out, or when the framework has answered and its *filter* has expired. The
-filter is part of the answer, and says for how long the framework does not want to be asked again. Operators can see the
-answers. The master never takes resources away from a framework, whatever it answers.
+A framework gets an inverse offer if it runs tasks on such an agent, or holds an offer of the agent's resources. It has
+at most one inverse offer for each agent at a time. The framework's answer includes a *filter*, which says for how long
+the framework does not want to be asked again. A new inverse offer follows when that filter expires, or when an
+unanswered inverse offer times out.
+
+Operators can see the answers. Whatever a framework answers, the master never takes resources away from it.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ class InverseOffers:
         self._state.clock.after(self._state.options.allocation.allocation_interval, self._tick)
 
     def review(self) -> None:
-        """Rescind the inverse offers that are out of date. Send those that are due, in one event for each framework."""
+        """Rescind the outdated inverse offers, and send the new ones that are due, in one event for each framework."""
         for inverse in [*self._state.inverse_offers.values()]:
             if not self._is_still_valid(inverse):
                 self._rescind(inverse)
@@ -122,7 +124,11 @@ class InverseOffers:
         return message
 
     def _is_still_valid(self, inverse: PendingInverseOffer) -> bool:
-        """Check that an inverse offer has not timed out, and has the current maintenance window and scheduler."""
+        """Return whether an inverse offer still applies.
+
+        It no longer applies if it has timed out, the agent's maintenance window has changed, or the framework has a new
+        scheduler.
+        """
         agent = self._state.agents.get(inverse.agent_id)
         framework = self._state.frameworks.get(inverse.framework_id)
         timeout = self._state.options.offer_timeout
@@ -135,7 +141,7 @@ class InverseOffers:
         )
 
     def _rescind(self, inverse: PendingInverseOffer) -> None:
-        """Rescind an inverse offer. The scheduler that got it is told, unless another scheduler has taken its place."""
+        """Rescind an inverse offer, and tell the scheduler that received it, unless that scheduler was replaced."""
         del self._state.inverse_offers[inverse.framework_id, inverse.agent_id]
         framework = self._state.frameworks.get(inverse.framework_id)
         if framework is not None and framework.stream == inverse.stream:

@@ -1,9 +1,9 @@
 """Takes a Mesos master from candidate to leader, and keeps it from answering for the cluster unless it leads.
 
-The master waits to be elected in ZooKeeper, reads the registry (the durable state that earlier leaders stored), and
-then starts to serve. A master that is not elected redirects requests to the leader (307), or answers 503 if there is
-none. Agents and schedulers that connect while the new leader reads the registry are kept waiting, because they would
-back off after a refusal.
+The master waits to be elected in ZooKeeper. It then reads the registry (the durable state that earlier leaders stored),
+and starts to serve. A master that is not elected redirects requests to the leader (307), or answers 503 if there is no
+leader. While a new leader reads the registry, it keeps the requests of agents and schedulers waiting. A refusal would
+make them pause before their next try, and so delay the failover.
 
 A leader that is deposed, or can no longer be sure that it leads, exits at once. Its service manager then starts it
 again as an ordinary candidate.
@@ -57,8 +57,8 @@ class Leadership:
     def __init__(self, master: Master, election: Election | None, *, is_mixed: bool = False) -> None:
         """Prepare to follow `election`, which is None if this is the only master.
 
-        Set `is_mixed` if the masters may differ in whether they accept TLS or plain HTTP. Redirects then find out which
-        scheme the leader accepts.
+        Set `is_mixed` if some masters may accept only TLS and others only plain HTTP. Before a redirect, this master
+        then tests which scheme the leader accepts.
         """
         self._master = master
         self._election = election
@@ -104,7 +104,7 @@ class Leadership:
             self.guard()
             await self._election.changed.wait()
             self._election.changed.clear()
-        # The only master cannot be deposed, so it waits forever.
+        # A single master without an election cannot be deposed, so wait forever.
         await asyncio.get_running_loop().create_future()
 
     def guard(self) -> None:
@@ -161,7 +161,7 @@ class Leadership:
         ip = ip.strip("[]")
         host = leader.hostname or ip
 
-        # Without a scheme in the redirect, the client keeps the one that it used.
+        # If the redirect has no scheme, the client keeps the scheme of its request.
         scheme = ""
         if self._is_mixed:
             with suppress(OSError):

@@ -1,9 +1,12 @@
-"""Manages the Mesos master's maintenance schedule: when machines will be unavailable, and which ones are down.
+"""Manages the Mesos master's maintenance schedule: when machines will be unavailable, and which machines are down.
 
-Operators set the schedule, as described in Apache Mesos' docs/maintenance.md. A *machine* is identified by the host
-name and IP address of its agents. A machine in the schedule is *draining*: its offers show when it will be unavailable,
-and the frameworks that use it get inverse offers, which ask them to leave. When an operator takes the machine *down*,
-its agents are removed, and none can register until it is brought up again.
+Operators set the schedule, as described in Apache Mesos' docs/maintenance.md. The schedule is a list of *windows*, each
+with a period of unavailability and its machines. A *machine* is identified by the host name and IP address of its
+agents.
+
+A machine in the schedule is *draining*. Its offers show when it will be unavailable. The frameworks that use it get
+inverse offers, which ask them to leave. When an operator takes the machine *down*, its agents are removed. No agent can
+register from the machine until it is brought up again.
 """
 
 from __future__ import annotations
@@ -33,7 +36,7 @@ class Machine(msgspec.Struct, frozen=True):
 
     info: MachineInfo = field(name="info")
     window: int = field(name="window")
-    """The number of its window in the schedule."""
+    """The index of the machine's window in the schedule."""
 
 
 MACHINES = RecordKind("machines", Machine)
@@ -43,8 +46,8 @@ MACHINES = RecordKind("machines", Machine)
 class Maintenance:
     """Keeps the schedule and applies it to the agents.
 
-    The methods for operator calls only check the call. They return a `RegistryChange`: the records to store, and a
-    function that applies the change once they are stored. The caller commits it.
+    The methods for operator calls change nothing themselves. They check the call and return a `RegistryChange`, which
+    consists of records and a function. The caller stores the records, and then calls the function to apply the change.
     """
 
     def __init__(
@@ -61,11 +64,12 @@ class Maintenance:
         self._machines: dict[tuple[str, str], Machine] = {}
         """The machines in the schedule, by host name and IP address."""
         self._formerly_scheduled: set[tuple[str, str]] = set()
-        """The machines that have left the schedule.
+        """The machines that have been removed from the schedule.
 
-        They only decide which of two error messages a call about such a machine gets, as in Apache Mesos.
+        Apache Mesos has one error message for such a machine, and another for a machine that was never scheduled. This
+        set exists only to give the same messages.
         """
-        # This is called for each agent that has registered.
+        # The master calls the `admitted` callbacks for each agent that has registered.
         state.admitted.append(self._set_unavailability)
 
     def recover(self) -> None:
@@ -86,7 +90,9 @@ class Maintenance:
         return Schedule(tuple(windows.values()))
 
     def build_status(self) -> ClusterStatus:
-        """Return the draining machines, with the frameworks' answers to their inverse offers, and the down machines."""
+        """Return the machines that are down, and the draining machines with the frameworks' answers to inverse
+        offers.
+        """
         draining, down = [], []
         for key, machine in self._machines.items():
             if machine.info.mode is _Mode.DOWN:
@@ -98,7 +104,8 @@ class Maintenance:
         return ClusterStatus(tuple(draining), tuple(down))
 
     def update(self, schedule: Schedule) -> RegistryChange:
-        """Return the change that replaces the schedule. Machines that are down stay down, and new ones are draining.
+        """Return the change that replaces the schedule. Machines that are down stay down, and new machines are
+        draining.
 
         Raises Refusal (400) if the schedule is invalid or leaves out a machine that is down.
         """
@@ -143,7 +150,8 @@ class Maintenance:
     ) -> Iterable[tuple[tuple[str, str], Machine]]:
         """Return the key and the record of each machine with one of these ids.
 
-        Raises Refusal (400) if a machine is not scheduled or not in `mode`. `action` is a phrase for that message.
+        Raises Refusal (400) if a machine is not scheduled or not in `mode`. `action` completes that error message, as
+        in "cannot be brought down".
         """
         if not machine_ids:
             raise Refusal(400, "List of machines is empty")
@@ -163,7 +171,7 @@ class Maintenance:
         return machines.items()
 
     def _make_change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
-        """Return the change that stores the records which differ in `new`, and then applies the new schedule."""
+        """Return the change that replaces the schedule with `new`. Only the records that differ are written."""
         old = self._machines
         changed_keys = [key for key in {**old, **new} if old.get(key) != new.get(key)]
         # A record with the value None deletes a machine that has left the schedule.
@@ -173,8 +181,8 @@ class Maintenance:
     def _apply_schedule(self, machines: dict[tuple[str, str], Machine]) -> None:
         """Make `machines` the current schedule, and update the agents.
 
-        Agents on machines that are down are removed. Agents whose unavailability has changed are offered anew, so that
-        frameworks learn of it.
+        Agents on machines that are down are removed. If an agent's unavailability has changed, its resources are
+        offered again, so that frameworks see the new time in the offers.
         """
         self._formerly_scheduled = (self._formerly_scheduled | self._machines.keys()) - machines.keys()
         self._machines = machines

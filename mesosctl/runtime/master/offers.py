@@ -27,12 +27,12 @@ from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.scheduler import Call, Event
 
 _GATHERING_SECONDS = 0.01
-"""How long to wait after resources have become free, so that others can be allocated together with them."""
+"""How long to wait after resources have become free. Resources freed meanwhile join the same allocation."""
 _SECONDS_PER_AGENT = 0.005
-"""The pause after an allocation of freed resources, for each agent that it covered.
+"""The pause after an allocation of freed resources, for each agent in that allocation.
 
-An offer that nobody wants costs the master and the frameworks a millisecond or two. Without the pause, such offers
-could keep them busy when tasks end all the time.
+An offer that nobody wants costs the master and the frameworks a millisecond or two. Without the pause, a cluster where
+tasks end all the time could be kept busy by such offers.
 """
 
 
@@ -56,7 +56,7 @@ class Offers:
         self._state.clock.after(self._state.options.allocation.allocation_interval, self._tick)
 
     def allocate_soon(self, agent_id: str | None = None) -> None:
-        """Allocate one agent, or all, at the end of this turn of the event loop."""
+        """Allocate one agent, or all agents if `agent_id` is None, at the end of this turn of the event loop."""
         if agent_id is None:
             self._requested_agents = None
         elif self._requested_agents is not None:

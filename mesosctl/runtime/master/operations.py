@@ -1,8 +1,8 @@
 """Tells schedulers the result of their offer operations, such as RESERVE or CREATE, in the Mesos master.
 
-A scheduler asks for this feedback by giving the operation an id. Operations on an agent's own resources finish at once,
-so each has just one status, which is final. The status of a finished operation is repeated until the scheduler
-acknowledges it. Unacknowledged statuses are kept only in memory, so they are lost when the master fails over.
+A scheduler asks for this feedback by giving the operation an id. This master completes or rejects every operation at
+once, so an operation has just one status, which is final. The status of a finished operation is repeated until the
+scheduler acknowledges it. Unacknowledged statuses are kept only in memory, so they are lost when the master fails over.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ class Operations:
     def report_failed(
         self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, problem: str
     ) -> None:
-        """Count a failed operation and, if it has an id, send its status once. That needs no acknowledgement."""
+        """Count a failed operation and, if it has an id, send its status once. A failure needs no acknowledgement."""
         count_operation(self._state, operation, OperationState.OPERATION_ERROR)
         if operation.id is not None:
             message = f"{problem}; on agent {agent}"
@@ -54,7 +54,7 @@ class Operations:
     def report_finished(
         self, framework: Framework, operation: Offer.Operation, agent: RegisteredAgent, converted: tuple[Resource, ...]
     ) -> None:
-        """Count a finished operation and, if it has an id, send its status until that is acknowledged.
+        """Count a finished operation and, if it has an id, keep sending its status until the scheduler acknowledges it.
 
         `converted` are the resources that the operation produced.
         """
@@ -85,7 +85,7 @@ class Operations:
         self._send_until_acknowledged(key, finished_operation, _FIRST_RETRY_SECONDS)
 
     def acknowledge(self, framework: Framework, call: Call.AcknowledgeOperationStatus) -> None:
-        """Stop repeating the status of an operation. Unknown ones are ignored."""
+        """Stop repeating the status of an operation. An acknowledgement for an unknown status is only counted."""
         key = framework.id, call.operation_id.value
         waiting = self._waiting.get(key)
         is_valid = waiting is not None and waiting.operation.uuid.value == call.uuid
@@ -107,7 +107,7 @@ class Operations:
         """Handle RECONCILE_OPERATIONS: send the status of the listed operations, or of all if the list is empty.
 
         The statuses are sent without a `uuid`, so that they need no acknowledgement. The master forgets an operation
-        when it is acknowledged, and reports it as OPERATION_UNKNOWN afterwards.
+        once its status is acknowledged, and reports the operation as OPERATION_UNKNOWN afterwards.
         """
         if not call.operations:
             for (framework_id, _), waiting in self._waiting.items():
@@ -134,7 +134,7 @@ class Operations:
         return tuple(waiting.operation for waiting in self._waiting.values())
 
     def _send_until_acknowledged(self, key: tuple[str, str], operation: wire.Operation, seconds: float) -> None:
-        """Send an operation's status now, and schedule its repetition after `seconds`, which doubles each time.
+        """Send an operation's status now, and again after `seconds`. The delay doubles with each repetition.
 
         The operation is forgotten if its framework has been removed.
         """

@@ -20,23 +20,25 @@ class MasterOptions(msgspec.Struct, frozen=True):
     """The master's settings. All times are in seconds."""
 
     info: MasterInfo
-    """The master's own id and address. The ids that it gives to agents, frameworks and offers begin with its id."""
+    """The master's own id and address. This id is the prefix of the ids of agents, frameworks and offers."""
     allocation: AllocatorOptions = AllocatorOptions()
     offer_timeout: float | None = None
     agent_ping_timeout: float = 15.0
     max_agent_ping_timeouts: int = 5
     agent_reregister_timeout: float = 600.0
     watch_hosts: bool = False
-    """Whether an agent whose host is silent is marked unreachable before its pings time out (`host_watch`)."""
+    """Whether to mark an agent unreachable before its pings time out, if its host is silent. See `host_watch.py`."""
     watch_hosts_after_failover: bool = False
-    """Whether an agent that is missing after a failover, and whose host is silent, is marked unreachable before
-    `agent_reregister_timeout`. This requires `watch_hosts`.
+    """Whether the same early detection applies to agents that have not returned after a failover.
+
+    Otherwise the master waits `agent_reregister_timeout` for these agents. This requires `watch_hosts`.
     """
     agent_removal_interval: float = 0.0
     """The least time between marking two agents unreachable."""
     recovery_agent_removal_limit: float = 1.0
-    """The share of the known agents, from 0 to 1, that may fail to return after a failover. If more do, the master
-    exits instead of marking them unreachable.
+    """The share of the known agents, from 0 to 1, that may fail to return after a failover.
+
+    If more agents are missing, the master exits instead of marking them unreachable.
     """
     registry_fetch_timeout: float = 60.0
     registry_store_timeout: float = 20.0
@@ -52,11 +54,14 @@ class MasterOptions(msgspec.Struct, frozen=True):
     roles: frozenset[str] | None = None
     """The roles that frameworks may have in addition to `*`, or None to allow any role."""
     weights: Mapping[str, float] = msgspec.field(default_factory=dict)
-    """The weights of roles until operators set others."""
+    """The initial weights of roles. Operators can change the weights later."""
     rate_limits: RateLimits | None = None
     """Limits for calls of frameworks."""
     regex_size: int = 100
-    """The most characters and character sets in a regular expression of an offer constraint, counting repetitions."""
+    """The size limit for a regular expression in an offer constraint.
+
+    The size is the number of characters and character sets, with repetitions written out: `a{3}` has the size 3.
+    """
     limits: ServerLimits = ServerLimits()
     require_agent_domain: bool = False
     acls: Acls | None = None

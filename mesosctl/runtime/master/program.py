@@ -56,10 +56,14 @@ Most of a master's objects are permanent. With the default threshold, scanning t
 _PING_TIMERS = frozenset({"agent_ping_timeout", "max_agent_ping_timeouts"})
 """The flags that say how long to wait for an agent that misses pings.
 
-If an operator sets one of them, that takes precedence over `quick_agent_detection`.
+If an operator sets one of these flags, the master obeys it, and turns `quick_agent_detection` off.
 """
 _FAILOVER_TIMERS = frozenset({"agent_reregister_timeout", "recovery_agent_removal_limit"})
-"""The flags that say how long to wait for an agent after a failover. They take precedence in the same way."""
+"""The flags that say how long to wait for an agent after a failover.
+
+If an operator sets one of these flags, `quick_agent_detection` does not apply to agents that are missing after a
+failover.
+"""
 log = logging.getLogger(PROGRAM)
 
 
@@ -127,7 +131,7 @@ async def run(flags: MasterFlags) -> None:
         background_tasks.append(asyncio.create_task(election.run()))
     if flags.whitelist:
         background_tasks.append(asyncio.create_task(whitelist.watch(flags.whitelist, server.master.set_whitelist)))
-    # Run until a signal arrives or a background task fails. `result` raises the failure.
+    # Run until a signal arrives or a background task fails. `result()` raises the exception of a failed task.
     done, _ = await asyncio.wait(background_tasks, return_when=asyncio.FIRST_COMPLETED)
     for task in done:
         task.result()
@@ -207,8 +211,8 @@ def create_master_info(address: ServerAddress) -> MasterInfo:
         hostname=address.hostname,
         version=VERSION,
         address=basics.Address(hostname=address.hostname, ip=address.ip, port=address.port),
-        # QUOTA_V2 is left out here and shown only in /state. The messages of Mesos 1.11 have no name for it, and the
-        # client library mesos-go rejects it.
+        # The capability QUOTA_V2 is left out here, and shown only in /state. The protobuf definitions of Mesos 1.11
+        # have no name for it, and the client library mesos-go rejects it.
         capabilities=tuple(MasterInfo.Capability(type=kind) for kind in (kinds.AGENT_UPDATE, kinds.AGENT_DRAINING)),
     )
 

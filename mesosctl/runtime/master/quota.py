@@ -31,8 +31,8 @@ _Scalars = Mapping[str, Value.Scalar]
 class Quotas:
     """Handles the operators' quota calls.
 
-    The methods that change quota only check the call. They return a `RegistryChange`: the records to store, and a
-    function that applies the change once they are stored. The caller commits it.
+    The methods that change quota only check the call. They return a `RegistryChange`, which consists of records and a
+    function. The caller stores the records, and then calls the function to apply the change.
     """
 
     def __init__(self, state: State, offers: Offers) -> None:
@@ -40,7 +40,7 @@ class Quotas:
         self._offers = offers
 
     def status(self) -> QuotaStatus:
-        """Return the quota of all roles, in both the current and the older format."""
+        """Return the quota of all roles, both as `QuotaConfig` and in Mesos' older format, `QuotaInfo`."""
         configs = tuple(self._state.quotas.values())
         infos = tuple(QuotaInfo(role=config.role, guarantee=_as_resources(config.guarantees)) for config in configs)
         return QuotaStatus(infos=infos, configs=configs)
@@ -48,8 +48,8 @@ class Quotas:
     def update(self, configs: tuple[QuotaConfig, ...], *, force: bool) -> RegistryChange:
         """Return the change for UPDATE_QUOTA. A config without guarantees and limits removes its role's quota.
 
-        Raises Refusal (400) if a config is invalid. Unless `force` is set, it also does so if the guarantees exceed the
-        cluster's capacity, or if a role already uses more than its new limit.
+        Raises Refusal (400) if a config is invalid. Without `force`, the call is also refused if the guarantees exceed
+        the cluster's capacity, or if a role already uses more than its new limit.
         """
         for config in configs:
             if not self._state.options.admits_role(config.role):
@@ -102,9 +102,10 @@ class Quotas:
         return self._make_change((config,), rescind=True)
 
     def remove(self, role: str, path: str | None = None) -> RegistryChange:
-        """Return the change that removes a role's quota. Raises Refusal (400) if the role is unknown or has none.
+        """Return the change that removes a role's quota. Raises Refusal (400) if the role is unknown or has no quota.
 
-        This serves REMOVE_QUOTA, and DELETE on the older endpoint, which passes its `path` for the error messages.
+        This serves the call REMOVE_QUOTA, and also `DELETE /quota/ROLE`. That endpoint passes its `path`, which appears
+        in the error messages.
         """
         where = f" for path '{path}'" if path else ""
         if not self._state.options.admits_role(role):
@@ -176,7 +177,7 @@ class Quotas:
 def find_config_problem(config: QuotaConfig) -> str | None:
     """Return an error message if a config is invalid, or else None.
 
-    It is invalid if its role or one of its amounts is, or if a guarantee is above its limit.
+    A config is invalid if it has an invalid role name, an invalid amount, or a guarantee above its limit.
     """
     try:
         check_role(config.role)

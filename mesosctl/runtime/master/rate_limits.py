@@ -15,7 +15,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 
 
 class RateLimiter:
-    """Spaces out actions, by delaying each one that comes too soon after the previous one."""
+    """Spaces out actions. An action that comes too soon after the previous action is delayed."""
 
     def __init__(self, clock: Clock, interval: float) -> None:
         """`interval` is the least number of seconds between two actions. With 0 there is no limit."""
@@ -36,10 +36,10 @@ class RateLimiter:
 
 @dataclass
 class _Queue:
-    """The rate limit of one principal, or the one that all unlisted principals share."""
+    """The rate limit of one principal. All principals without their own limit share one more `_Queue`."""
 
     seconds: float
-    """The time from one call to the next."""
+    """The least time from one call to the next."""
     capacity: int | None
     """The most calls that may be waiting, or None for no limit."""
     free_at: float = 0.0
@@ -47,10 +47,10 @@ class _Queue:
 
 
 class Throttle:
-    """Limits the calls per second of frameworks by their principal, the identity under which they call.
+    """Limits the calls per second of frameworks, by principal (the identity that a framework calls under).
 
-    Calls beyond the limit wait for their turn. If too many are waiting, further ones are refused. See Apache Mesos'
-    docs/framework-rate-limiting.md.
+    Calls beyond the limit wait for their turn. If too many calls are waiting, further calls are refused. See Apache
+    Mesos' docs/framework-rate-limiting.md.
     """
 
     def __init__(self, limits: RateLimits, clock: Clock) -> None:

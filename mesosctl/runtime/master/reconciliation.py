@@ -43,9 +43,9 @@ class MasterReconciliation:
             each_in_turn(self._state.clock, partial(self._answer_unless_ended, framework), [*framework.tasks])
 
     def kill(self, framework: Framework, call: Call.Kill) -> None:
-        """Tell a task's agent to kill it. For an unknown task, answer as for RECONCILE.
+        """Tell a task's agent to kill the task. For an unknown task, send the status that RECONCILE would send.
 
-        A call that names an agent other than the task's is ignored.
+        The call is ignored if it names an agent that does not have the task.
         """
         agent_id = call.agent_id.value if call.agent_id else None
         task = framework.tasks.get(call.task_id.value)
@@ -73,8 +73,8 @@ class MasterReconciliation:
             self._state.send_status_update(framework, self._make_latest_status(framework, task))
             return
 
-        # An agent that has not returned yet after a failover may still run the task. If the call names no agent, that
-        # could be any of the missing ones.
+        # An agent that has not returned yet after a failover may still run the task. If the call names no agent, the
+        # task could be on any missing agent.
         missing_agents = self._state.recovered
         if agent_id in missing_agents or (agent_id is None and missing_agents):
             return
@@ -96,7 +96,7 @@ class MasterReconciliation:
         self._state.send_status_update(framework, msgspec.structs.replace(status, unreachable_time=since))
 
     def _make_latest_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
-        """Return a status that repeats the state which the framework was last told for the task."""
+        """Return a status that repeats the task's state as it was last sent to the framework (`task.told`)."""
         status = self._state.make_status(
             framework, task.id, task.agent_id, task.told_state, _REASON, "Reconciliation: Latest task state"
         )
