@@ -1,12 +1,12 @@
 """Finds out how an app can be reached: its URLs, DNS names and virtual IPs (VIPs), with the warnings about them.
 
-`app show` prints this, and so do the commands that deploy an app. The ingress is the cluster's HAProxy, which serves
-the URLs that an app's labels ask for. Such a URL is `required`, unlike the URL that each port gets anyway from its
-service port.
+`app show` and the commands that deploy an app print this information. URLs are served by the ingress, the cluster's
+HAProxy. There are two kinds. An app can request host names with its labels, and those URLs are marked as `required`. In
+addition, each of the app's service ports gives it a URL such as `http://INGRESS:10001`.
 
 A current Marathon returns all of this in an app's "overview", including whether the ingress really serves each URL. The
-Marathon of mesosctl before 0.4 reports only which routes the ingress should have. The URLs are then derived here, and
-marked as unconfirmed.
+Marathon of mesosctl before 0.4 only reports "routes", each of which describes how one port of an app should be
+published. The URLs are then derived from the routes, and marked as unconfirmed.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class AppAccess:
     urls: tuple[AppUrl, ...] = ()
     """All its URLs, whether or not they are served."""
     trial: str = ""
-    """A curl command for trying the first HTTPS URL, or "". It needs no DNS entry, and trusts the cluster's CA."""
+    """A curl command with which the user can try the first HTTPS URL, or "". It needs no DNS entry."""
     names: tuple[str, ...] = ()
     vips: tuple[str, ...] = ()
     volumes: tuple[InstanceVolume, ...] = ()
@@ -47,8 +47,10 @@ class AppAccess:
 
     @property
     def warns_of_loss(self) -> bool:
-        """Whether a warning says that work has been lost, or that data will be lost. An app that works can have one
-        too.
+        """Whether a warning says that work was lost or that data will be lost, which can happen even if the app works.
+
+        Work was lost if a task was killed before it had shut down. Data will be lost if the image writes to a path that
+        has no persistent volume.
         """
         return any(
             warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
@@ -67,7 +69,8 @@ class AppAccess:
     def unserved(self) -> list[AppUrl]:
         """The URLs that are not served, although the app's labels request them.
 
-        That includes URLs in a load balancer group which this ingress does not serve.
+        An app's labels can assign it to a group of load balancers. If this ingress is not in that group, the app's URLs
+        are listed here too.
         """
         unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
@@ -76,8 +79,8 @@ class AppAccess:
     def doubts(self) -> tuple[str, ...]:
         """A warning if the app does not respond at any of its URLs, or else an empty tuple.
 
-        This applies only to an app whose labels request no URL. Its deployment succeeds even if it does not respond, so
-        the warning is the only sign of that.
+        This applies only to an app whose labels request no URL. The deployment of such an app succeeds even if the app
+        does not respond, so the user would not notice without this warning.
         """
         closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
         if not closed or self.served or self.unserved:
@@ -104,7 +107,8 @@ def fetch_app_access(marathon: MarathonClient, cluster: DeclaredCluster | None, 
 def detect_cluster_services(marathon: MarathonClient, cluster: DeclaredCluster | None) -> ClusterServices:
     """Return whether the cluster has an ingress and DNS names, and how the ingress is configured.
 
-    This is needed to check a change locally, when Marathon is too old to check it in a dry run.
+    Normally Marathon validates a change in a dry run. If Marathon is too old for that, mesosctl validates the change
+    itself, and needs this information.
     """
     if cluster:
         has_ingress = bool(cluster.with_role(Role.INGRESS))
@@ -126,8 +130,8 @@ def _make_old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
 def _derive_access_without_overview(marathon: MarathonClient, cluster: DeclaredCluster | None, id: str) -> AppAccess:
     """Work out an app's URLs, names, VIPs and warnings for a Marathon that is too old to give an overview.
 
-    The inventory says whether the cluster has an ingress and a DNS service. Without an inventory, each is assumed to
-    exist if Marathon reports it as `attached`, which means that it is reading from Marathon.
+    The inventory says whether the cluster has an ingress and a DNS service. Without an inventory, Marathon's flag
+    `attached` decides: it is true if such a service is reading from Marathon.
     """
     urls: list[AppUrl] = []
     warnings: list[AppWarning] = []
@@ -173,13 +177,14 @@ def _derive_route_urls(
 ) -> Iterator[AppUrl]:
     """Yield the URLs at which the ingress should serve one port of an app, each marked as unconfirmed.
 
-    There is one for each of the route's host names. If the route has a service port, there is also one for each ingress
-    host. A route in a load balancer group that this ingress does not serve yields at most an entry that says so.
+    Each host name of the route gives one URL. If the route has a service port, each ingress host gives another URL. If
+    the route belongs to a different group of load balancers, the result is at most one entry that says so.
     """
     # The URLs are built with only the first of the route's paths.
     route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
     if not settings.serves(route):
-        # If the settings are only assumed defaults, the ingress may serve the group after all, so nothing is claimed.
+        # `is_reported` is false if the settings are only assumed defaults. The ingress may then serve the group after
+        # all, so nothing is claimed.
         if settings.is_reported:
             yield AppUrl(
                 url="",
@@ -230,7 +235,7 @@ def _make_curl_command(cluster: DeclaredCluster | None, urls: Iterable[AppUrl]) 
 def _has_cluster_certificate(cluster: DeclaredCluster, name: str) -> bool:
     """Return whether the ingress serves this host name with a certificate from the cluster's own CA."""
     settings = cluster.settings(Ingress)
-    # Such a name gets its certificate from an ACME authority instead.
+    # A name in one of the ACME domains gets its certificate from the ACME authority instead.
     if settings.acme and may_order(name, settings.acme.domains):
         return False
 

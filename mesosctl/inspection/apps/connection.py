@@ -1,11 +1,12 @@
 """Decides which Marathon an `app`, `job` or `secret` command talks to, and with which credentials.
 
-Marathon's address and a user are enough for most of these commands. Without an address, it is taken from the inventory,
-the YAML file that declares the cluster. Without that too, the local cluster of `mesosctl dev` is used if it is running.
-`ClusterConnection` also provides clients for the Mesos master and the agents of the same cluster.
+Most of these commands only need Marathon's address and a user. If the user gives no address, the address comes from the
+inventory, the YAML file that declares the cluster. If there is no inventory either, the command uses the local test
+cluster of `mesosctl dev`, provided that it is running. `ClusterConnection` also provides clients for the Mesos master
+and the agents of the same cluster.
 
-A `Login` is a user name with its password. A secured cluster has a `vault` with its passwords and certificates, of
-which this machine keeps a copy in a state folder.
+A `Login` is a user name with its password. A secured cluster has passwords and certificates, which together are its
+`vault`. This machine keeps a copy of the vault in a state folder.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ class MarathonSelection:
     via_ssh: bool = False
 
     def to_arguments(self) -> list[str]:
-        """Return these options as command-line arguments, except those whose value the environment already provides."""
+        """Return these options as command-line arguments, except those that an environment variable already sets."""
         values = {"-m": self.url, "-i": self.inventory, "-u": self.user, "--ca-file": self.ca_file}
         from_environment = {"-u": os.environ.get("MESOSCTL_USER"), "--ca-file": os.environ.get("MESOSCTL_CA_FILE")}
         words: list[str] = []
@@ -68,10 +69,10 @@ def _fail_without_password(name: str, server: str) -> str:
 
 
 class ClusterConnection(ClusterApis):
-    """Gives a command the selected Marathon, and the inventory if there is one. Both are opened on first use.
+    """Gives a command a client for the selected Marathon, and the inventory if there is one.
 
-    `ask_password` is called with the name of a user and of the server that needs the password. `find_dev` returns the
-    running cluster of `mesosctl dev`, if any.
+    Both are opened on first use. `ask_password` prompts for a password, and gets the names of the user and the server.
+    `find_dev` returns the running cluster of `mesosctl dev`, if any.
     """
 
     def __init__(
@@ -93,9 +94,9 @@ class ClusterConnection(ClusterApis):
 
     @classmethod
     def open_through_ssh(cls, cluster: DeclaredCluster) -> ClusterConnection:
-        """Return a connection that reaches this cluster's Marathon through SSH, for an operation on its hosts.
+        """Return a connection that reaches this cluster's Marathon through SSH. Commands that change hosts use this.
 
-        Any other Marathon that the environment selects is ignored.
+        The variable MESOSCTL_MARATHON is ignored, because it may select another cluster's Marathon.
         """
         connection = cls(MarathonSelection(inventory=str(cluster.path)))
         connection.cluster = cluster
@@ -125,17 +126,18 @@ class ClusterConnection(ClusterApis):
             ) from None
 
         cluster = load_inventory(path, require_secrets=self._via_ssh, uses_proxy=False)
-        # Fetch the cluster's passwords and certificates if this machine has none, or if they are being rotated. Do not
-        # wait for a TLS error in the second case: during a rotation the certificates stay trusted, but the password may
-        # have changed.
+        # Fetch the cluster's passwords and certificates if this machine has none. Also fetch them while they are being
+        # rotated. An outdated copy normally reveals itself by a TLS error, but during a rotation the old certificates
+        # stay trusted although the password may have changed.
         if cluster.vault and (cluster.vault.rotating or not ClusterState(cluster.state_dir).secrets.exists()):
             return self._refresh_secrets(cluster)
         return cluster
 
     def _refresh_secrets(self, cluster: DeclaredCluster) -> DeclaredCluster:
-        """Fetch the cluster's current passwords and certificates from a master over SSH, and reload the inventory.
+        """Fetch the current passwords and certificates from a master over SSH, and return the reloaded cluster.
 
-        This is tried only once for each connection. Later calls return the same cluster.
+        Each connection tries this only once, and later calls return the same cluster. Nothing is fetched if the cluster
+        is not secured, or if the user has supplied the CA with `--ca-file`.
         """
         from mesosctl.inspection.catch_up import catch_up, separate_state_folder
         from mesosctl.inventory.load import load_inventory
@@ -147,7 +149,8 @@ class ClusterConnection(ClusterApis):
         # Several threads may get here at once, because the agents are contacted in parallel.
         with self._refresh_lock:
             if not self._refreshed_cluster:
-                # If the state folder belongs to another cluster with the same name, ours first gets a new folder.
+                # If the state folder belongs to another cluster with the same name, our cluster first gets a folder of
+                # its own.
                 has_new_folder = bool(separate_state_folder(cluster))
                 catch_up(reload() if has_new_folder else cluster)  # fetches the secrets into the state folder
                 # Reload even if the fetch has failed, because a parallel command may have stored the secrets in the
@@ -156,10 +159,10 @@ class ClusterConnection(ClusterApis):
             return self._refreshed_cluster
 
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """Return a new client for `url` if the cluster's CA was rotated from another machine, or else None.
+        """Return a new client for `url` if another operator has replaced the cluster's CA, or else None.
 
-        The base class calls this when a server's certificate is not trusted. The new client trusts the new CA, and uses
-        the new password unless the user was given with `--user`.
+        The base class calls this when a server's certificate is not trusted. The new client trusts the new CA. It also
+        uses the new password, unless the credentials came from `--user`.
         """
         from mesosctl.clients import endpoints
 
@@ -171,7 +174,7 @@ class ClusterConnection(ClusterApis):
         if self._user is None:
             self.login = endpoints.find_login(current)
 
-        # Map each of the inventory's old logins to its successor. Any other login stays as it is.
+        # If `login` is one of the inventory's old credentials, replace it by its successor. Otherwise keep it.
         new_logins = dict(
             zip(endpoints.list_possible_logins(former, url), endpoints.list_possible_logins(current, url), strict=True)
         )
@@ -196,7 +199,7 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def login(self) -> Login | None:
-        """The credentials for Marathon: those of `--user`, or else the inventory's. Raises UsageError."""
+        """The credentials for Marathon, from `--user` or else from the inventory. Raises UsageError."""
         if self._user is None:
             return super().login
         from_variable = ":" not in self._user and PASSWORD_VARIABLE in os.environ
@@ -204,7 +207,7 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def dev(self) -> LocalCluster | None:
-        """The cluster of `mesosctl dev`, if that is the selected one."""
+        """The cluster of `mesosctl dev` if this connection points to it, and otherwise None."""
         cluster = self._find_dev() if self._url else None
         url = (self._url or "").rstrip("/").replace("//127.0.0.1:", "//localhost:")
         return cluster if cluster and url == cluster.url else None
@@ -218,7 +221,7 @@ class ClusterConnection(ClusterApis):
 
     @property
     def source(self) -> str:
-        """Where `name` comes from: the inventory's path, or the address of `mesosctl dev`. Otherwise it is ""."""
+        """Where the selected cluster comes from: the inventory's path, the address of `mesosctl dev`, or else ""."""
         if self.cluster:
             return str(self.cluster.path)
         return (self._url or "") if self.dev else ""
@@ -226,7 +229,8 @@ class ClusterConnection(ClusterApis):
     def format_command(self, words: str, group: str = "app") -> str:
         """Return the command line `mesosctl GROUP WORDS` to suggest in a message.
 
-        It includes the options that select this cluster, so that it is safe to paste.
+        The line includes the options that select this cluster, so that it acts on the same cluster when the user pastes
+        it.
         """
         import shlex
 
@@ -237,9 +241,9 @@ class ClusterConnection(ClusterApis):
         return [app.id for app in (*self.marathon.apps(), *self.marathon.pods())]
 
     def resolve_task_address(self, address: str) -> str:
-        """Replace the host name in a task's `HOST:PORT` with that host's address from the inventory, if it is listed.
+        """Replace the host name in a task's `HOST:PORT` with that host's address, if the inventory lists the host.
 
-        The name may resolve only inside the cluster.
+        The name itself may be of no use on this machine, because it may resolve only inside the cluster.
         """
         name, _, port = address.rpartition(":")
         if not self.cluster or not self.cluster.has_host(name):
@@ -260,7 +264,7 @@ class ClusterConnection(ClusterApis):
                 )
 
     def open_logs(self, agent_user: str | None = None) -> TaskLogs:
-        """Return a reader for the output of tasks. `agent_user` is the value of `--agent-user`."""
+        """Return a reader for the output of tasks. `agent_user` is the login given with `--agent-user`."""
         from mesosctl.inspection.apps.logs import TaskLogs
 
         return TaskLogs(
@@ -268,10 +272,7 @@ class ClusterConnection(ClusterApis):
         )
 
     def open_agents(self, user: str | None) -> Agents:
-        """Return the clients with which sandboxes are read directly on the agents.
-
-        `user` is the value of `--agent-user`.
-        """
+        """Return a client that reads sandboxes directly from the agents. `user` is the value of `--agent-user`."""
         from mesosctl.clients import endpoints
         from mesosctl.clients.sandbox import AGENT_PORT, Agents
 
@@ -298,9 +299,9 @@ class ClusterConnection(ClusterApis):
 
     @functools.cached_property
     def mesos(self) -> Master:
-        """A client of the inventory's leading master, or else of the master that Marathon uses.
+        """A client for the leading Mesos master. Raises MesosctlError.
 
-        Raises MesosctlError.
+        The masters' addresses come from the inventory, or else from Marathon.
         """
         from mesosctl.clients.master import Master
 
@@ -323,28 +324,28 @@ class ClusterConnection(ClusterApis):
 
     @property
     def _mesos_login(self) -> Login | None:
-        """The credentials for the master: the inventory's, or else the same as for Marathon."""
+        """The credentials for the master. They come from the inventory, or else are the same as for Marathon."""
         if self.cluster and not self._user:
             from mesosctl.clients import endpoints
             from mesosctl.model import Role
 
             return endpoints.find_login(self.cluster, Role.MASTER)
-        # Do not send in clear text a password that is otherwise protected by TLS.
+        # If Marathon uses TLS and the master does not, send no password, because it would travel in clear text.
         loses_tls = self.has_marathon and self.marathon.url.startswith("https:") and "http://" in self._masters[0]
         return None if loses_tls else self.login
 
     def master_forwards_password(self) -> bool:
-        """Return whether an agent would see our password in a request that the master forwards to it.
+        """Return whether an agent would see our password in a request that the master forwards to the agent.
 
-        It would not if the master verifies users itself (`has_logins`).
+        A master that verifies users itself (`has_logins`) does not pass the password on.
         """
         return self._mesos_login is not None and not self.mesos.has_logins()
 
     def make_agent_client_factory(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
-        """Return a function that creates HTTP clients for the agent that runs an instance.
+        """Return a function that creates HTTP clients for the agent that runs an instance. Raises MesosctlError.
 
-        The requests go through the master if it can forward them without revealing our password. Otherwise, or with
-        `user` (the value of `--agent-user`), they go directly to the agent. Raises MesosctlError.
+        The requests go through the master if the master can forward them without revealing our password. Otherwise they
+        go directly to the agent. They always go directly if `user`, the value of `--agent-user`, is given.
         """
         from mesosctl.clients import endpoints
 
@@ -378,7 +379,7 @@ class ClusterConnection(ClusterApis):
         return Login(name, read_secret_reference(reference).reveal())
 
     def _find_dev_url(self) -> str | None:
-        """Return the address of the Marathon of `mesosctl dev`, if that is running and no inventory can be found."""
+        """Return Marathon's address in the cluster of `mesosctl dev`, if that runs and there is no inventory."""
         try:
             find_inventory(self._selection.inventory)
         except UsageError:

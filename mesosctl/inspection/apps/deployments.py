@@ -1,7 +1,7 @@
-"""Looks up Marathon's deployments in progress, and checks whether one can safely be replaced or cancelled.
+"""Looks up Marathon's deployments in progress, and checks whether they can safely be replaced or cancelled.
 
-While a deployment runs, it locks the apps and pods that it changes. Marathon accepts another change to them only with
-`force`. The commands in `operations/apps` use these functions to plan such a change.
+While a deployment runs, it locks the apps and pods that it changes. Marathon accepts another change to those apps only
+with `force`. The commands in `operations/apps` use this module to plan such a change.
 """
 
 from __future__ import annotations
@@ -18,12 +18,13 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class RunningDeployment:
-    """What a user is told about a deployment in progress that their change would replace."""
+    """A deployment in progress, as it is shown to a user whose change would replace it."""
 
     id: str
     version: str
     """The version that it deploys. This is also the time at which it began."""
     affected: tuple[str, ...]
+    """The ids of the apps and pods that it changes."""
     by: str | None
     """The user who started it, if Marathon still has that record."""
 
@@ -58,10 +59,13 @@ def describe_running(marathon: MarathonClient, ids: Collection[str]) -> tuple[Ru
 
 
 def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str], *, among: Collection[str]) -> bool:
-    """Return whether the apps and pods `ids` are locked, but only by deployments that are still trying to start them.
+    """Return whether the apps and pods `ids` are locked, but only by deployments that try to get them started.
 
-    Those deployments must affect nothing outside `among`, and each app that they affect must be new or have no
-    instances. In that case `app destroy` overrides the lock without `--force`.
+    In that case `app destroy` overrides the lock without `--force`. `among` has the ids of everything that is being
+    destroyed, and includes `ids`.
+
+    The locking deployments must meet two conditions. They affect nothing outside `among`. And each app that they affect
+    either was created by them, or has no instances.
     """
     locking = list_in_progress(marathon, ids)
     if not locking or not all(set(deployment.affected) <= set(among) for deployment in locking):

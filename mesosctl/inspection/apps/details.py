@@ -28,23 +28,24 @@ class AppDetails:
     addresses: Mapping[str, tuple[str, ...]]
     """The addresses of each instance by its task id, in a form that this machine can connect to."""
     excerpt: LogExcerpt | None
-    """The last output of the instance that failed most recently. It is read only while the app keeps failing."""
+    """The last output of the instance that failed most recently. None unless the app keeps failing."""
     definition: Spec
     document: Document
     """Marathon's JSON for the app or pod, as it was received."""
     queue_document: Document | None
-    """Marathon's JSON for its entry in the launch queue, if it has one."""
+    """Marathon's JSON for the app's entry in the launch queue, if there is such an entry."""
 
     @property
     def replaced(self) -> tuple[ReplacedTask, ...]:
-        """The replaced tasks that may still be running on unreachable agents."""
+        """The tasks on unreachable agents that Marathon has replaced with new tasks. They may still be running."""
         return self.state.diagnosis.replaced if self.state.diagnosis else ()
 
     @property
     def may_run_twice(self) -> bool:
         """Whether the app is labelled as a single instance, but may nevertheless run twice.
 
-        That happens if Marathon replaces the instance while its host is unreachable.
+        Unless `unreachableStrategy` is "disabled", Marathon starts a replacement when the instance's host is
+        unreachable. The original instance may still be running then.
         """
         is_single = self.kind == "app" and specs.labels_of(self.definition).get(SINGLE_INSTANCE) == "true"
         return is_single and self.definition.get("unreachableStrategy") != "disabled"
@@ -66,7 +67,7 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
     """
     marathon = connection.marathon
     workload = find(connection, name)
-    # Each item has the decoded response (`answer`), and the original JSON (`document`).
+    # Each item of the launch queue has both the decoded response (`answer`) and the original JSON (`document`).
     queue = [item for item in marathon.queue_verbatim() if item.answer.id == workload.id]
     state = specs.state_of(marathon, workload, [item.answer for item in queue])
 
@@ -97,7 +98,8 @@ def list_version_names(connection: ClusterConnection, name: str) -> list[str]:
 def fetch_stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
     """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
     id = absolute(name)  # with a leading slash
-    with suggesting(connection, id):  # adds similar ids to a NotFound
+    # If the block raises NotFound, `suggesting` adds similar ids to the error.
+    with suggesting(connection, id):
         try:
             return StoredVersion(kind="app", definition=connection.marathon.app_at(id, version))
         except NotFound as no_app:

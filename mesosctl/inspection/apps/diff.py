@@ -1,12 +1,14 @@
 """Computes what an update would change in an app or pod, as a list of fields or as a diff with secrets masked.
 
 Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never returns an app as
-the user wrote it. Both sides are therefore passed through "the model" (`shared/marathon_model`), which is the code with
-which mesosctl's own Marathon parses definitions. The cluster may instead run a "newer Marathon", a version of the
-original after 1.5. That has fields which the model does not know, and these are compared as they are written.
+the user wrote it. To be comparable, the stored app and the update are both normalized by "the model"
+(`shared/marathon_model`). The model is the parser of mesosctl's own Marathon.
 
-With `whole`, an update replaces the whole definition, so the fields that it omits get their defaults. Otherwise those
-fields keep their values.
+The cluster may instead run a "newer Marathon", which means the original Marathon in a version after 1.5. A newer
+Marathon has fields that the model does not know. Those fields are compared as they are written.
+
+If the argument `whole` is true, an update replaces the whole definition, so the fields that it omits get their
+defaults. Otherwise the omitted fields keep their values.
 """
 
 from __future__ import annotations
@@ -51,7 +53,7 @@ _MODEL_STRUCTS = [
 _KNOWN_FIELDS = frozenset(name for struct in _MODEL_STRUCTS for name in struct.__struct_fields__)
 """The names of all fields of all structs in the model of apps, including the nested ones and the older forms."""
 _FREE_FORM_FIELDS = ("env", "labels", "options", "secrets")
-"""The fields whose keys are chosen by the user, so an unknown key in them is not a field of a newer Marathon."""
+"""The fields in which the user chooses the keys. An unknown key inside them is not a field of a newer Marathon."""
 _SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
 _URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
 
@@ -75,9 +77,7 @@ def list_differences(definition: Json, app: Json, *, whole: bool = False) -> lis
 
 
 def diff_update(app: Json, definition: Json, *, whole: bool) -> list[str]:
-    """Return the lines of a unified diff of an app's YAML before and after an update. It is empty if nothing
-    changes.
-    """
+    """Return the lines of a unified diff of an app's YAML before and after an update, or [] if nothing changes."""
     return make_masked_diff(app["id"], *_simulate_update(app, definition, whole=whole))
 
 
@@ -91,10 +91,11 @@ def make_masked_diff(id: str, before: Any, after: Any) -> list[str]:
 
 
 def mask_secrets(value: Any, before: Any, name: str = "") -> Any:
-    """Return a copy of a definition, or of a part of one, in which anything that looks like a secret is hidden.
+    """Return a copy of a definition, or of a part of a definition, with anything that looks like a secret hidden.
 
-    This matters because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a secret,
-    and so is a password in a URL. A hidden value is marked "(changed)" if it differs from its counterpart in `before`.
+    This matters because diffs end up in the logs of CI jobs. A string is hidden if its key, `name`, suggests a secret.
+    A password in a URL is hidden too. A hidden value is marked "(changed)" if it differs from its counterpart in
+    `before`.
     """
     if isinstance(value, dict):
         earlier = before if isinstance(before, dict) else {}
@@ -139,8 +140,8 @@ def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json,
     """
     current, requested = definition_of(app), definition_of(definition)
 
-    # `without_ignored` drops the fields that the model does not store, and `role` is one of them. A newer Marathon does
-    # store the role, so keep it if the current definition has one.
+    # `without_ignored` drops the fields that the model does not store, including `role`. A newer Marathon does store
+    # the role, so keep the requested role if the current definition has a role.
     role = {"role": requested["role"]} if "role" in requested and "role" in current else {}
     requested = without_ignored("pod" if is_pod(current) else "app", requested) | role
 
@@ -154,6 +155,7 @@ def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json,
     except ModelError:
         # A newer Marathon may accept what the model rejects, so compare the definitions as they are written.
         return current, {**kept, **requested}
+    # If the update makes no real difference, use the same object for both sides, so that the diff is empty.
     if same_config(old, new) and old.instances == new.instances:
         new = old
     before, after = app_json(old), app_json(new)
@@ -161,7 +163,8 @@ def _simulate_update(app: Json, definition: Json, *, whole: bool) -> tuple[Json,
     # The model has dropped the fields that only a newer Marathon knows. Put them back as they are written.
     for name in dict.fromkeys((*current, *requested)):
         if name in _KNOWN_FIELDS:
-            # A known field may contain unknown ones. Put it back only if those are its only change.
+            # A known field may contain unknown fields. Put the written form back only if the normalized forms are equal
+            # but the unknown parts differ, because that change would otherwise be invisible.
             looks_unchanged = name in requested and before.get(name) == after.get(name)
             if not looks_unchanged:
                 continue
@@ -192,7 +195,7 @@ def _simulate_pod_update(current: Json, requested: Json) -> tuple[Json, Json]:
 
 
 def _apply_update(old: App, definition: Json, *, whole: bool) -> App:
-    """Return the app after an update. As in Marathon, it keeps the service ports that it has been assigned."""
+    """Return the app after an update. As in Marathon, the app keeps the service ports that were assigned to it."""
     names = [network.name for network in old.networks if network.name]
     new = update_app(old, definition, partial=not whole, network_name=names[0] if names else None)
     return keep_service_ports(old, new)

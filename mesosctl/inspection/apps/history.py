@@ -1,11 +1,12 @@
 """Reads the history of an app or pod, for `mesosctl app history` and `mesosctl app rollback`.
 
-Marathon stores a version of the definition for each change, and names it after the time of that change. It also keeps a
-log of events, such as "changed" and "crashed". From these two, this module works out what each version changed, who
-made it, whether it failed, and which version a rollback should return to.
+Marathon stores a version of the definition for each change. A version's name is the timestamp of that change. Marathon
+also keeps a log of events, such as "changed" and "crashed". From the versions and the events, this module works out
+what each version changed, who made it, and whether it failed. It also picks the version that a rollback should return
+to.
 
-A `Spec` is a definition as JSON, and a "release" is the deployment of a new definition. Responses of Marathon come both
-as JSON and decoded; the decoded form is their `answer`.
+A `Spec` is a definition as JSON. Marathon's responses are kept both as JSON and in decoded form, and the attribute
+`answer` is the decoded form.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ class SpecVersion:
     by: str | None
     """The user who made this version, if Marathon knows."""
     failed: bool
-    """Whether its instances have crashed or its deployment was cancelled."""
+    """Whether instances of this version have crashed or were unhealthy, or its deployment was cancelled."""
 
 
 @frozen(kw_only=True)
@@ -77,9 +78,9 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPa
 
 
 class VersionHistory:
-    """The stored versions of one existing app or pod, which Marathon now reports as `present`.
+    """The stored versions of one existing app or pod. `present` is the app or pod as it is now.
 
-    Each definition takes a request, so it is fetched on demand.
+    Each version's definition costs a request to Marathon, so definitions are fetched on demand.
     """
 
     def __init__(self, marathon: MarathonClient, present: AppOrPod) -> None:
@@ -92,9 +93,9 @@ class VersionHistory:
         self.events = marathon.history(self.id)
 
         self.failed = self._find_versions_with_events(*_FAILURES)
-        """The versions whose instances have crashed, or whose deployment was cancelled."""
+        """The versions whose instances have crashed or were unhealthy, or whose deployment was cancelled."""
         failure = present.answer.last_task_failure if isinstance(present.answer, AppAnswer) else None
-        # TASK_GONE does not count, because a host that has lost power says nothing about the version.
+        # TASK_GONE does not count. It means that the host went down, which is not the version's fault.
         if failure and failure.state != "TASK_GONE":
             self.failed.add(failure.version)
 
@@ -126,8 +127,8 @@ class VersionHistory:
                 else:
                     change = "changed"
 
-            # Take the kind of change from the event if a comparison cannot tell it. That is so for a creation, for a
-            # rollback, and for the oldest version, which has nothing to be compared with.
+            # Take the kind of change from the event if a comparison cannot tell it. A comparison cannot recognize a
+            # creation or a rollback, and the oldest version has no predecessor to compare with.
             if event.kind in ("created", "rolled-back") or not change:
                 change = event.kind
 
@@ -150,16 +151,17 @@ class VersionHistory:
         return matches[0]
 
     def choose_rollback_version(self) -> str:
-        """Return the newest version that differs from the present one in more than the number of instances.
+        """Return the version that a rollback should return to. Raises MesosctlError if no version qualifies.
 
-        Versions that failed and were then undone are skipped, so a second rollback never returns to them. Versions
-        whose deployment never finished are skipped too. Volumes that a failed release has left behind do not count as a
-        difference. Raises MesosctlError if no version qualifies.
+        That is the newest version that differs from the present version in more than the number of instances. A version
+        is skipped if its deployment was cancelled, or if it failed and was then undone. For example, suppose that the
+        app had the definitions A, B, C and now B again. The result is C if C worked, and A if C failed.
         """
         # Ignore the versions from before the app was created. They belong to a destroyed app with the same id.
         created_at = max(self._find_versions_with_events("created"), default="")
         never_worked: list[Spec] = []
-        # The consecutive versions, the newest first, that share the definition which is the best candidate so far.
+        # The best candidate so far. Several consecutive versions can share a definition, for example after scaling, so
+        # `candidates` lists all of them, the newest first.
         candidates: list[str] = []
         candidate_definition: Spec = {}
 
@@ -167,20 +169,23 @@ class VersionHistory:
             if name < created_at:
                 break
 
-            # If a new app's first release fails, its rollback suspends the app. Such a definition has never worked.
+            # If the first deployment of a new app fails, the rollback suspends the app. Skip all versions with that
+            # definition, because it has never worked.
             if specs.is_suspended_by_rollback(definition):
                 never_worked.append(definition)
             if any(_is_same_except_instances(suspended, definition) for suspended in never_worked):
                 continue
 
             if _is_same_except_instances(self._present, definition):
-                # The app had its present definition before the candidates too. They are the answer unless they failed.
+                # The app also had its present definition before the candidates (the older B in the example). If the
+                # candidates did not fail, they are the result.
                 if candidates and not self.failed.intersection(candidates):
                     break
-                # Any candidates have failed and were undone by a return to this definition. Look further back.
+                # Either there are no candidates yet, or they failed and were undone. Look further back.
                 candidates = []
             elif candidates and not _is_same_except_instances(candidate_definition, definition):
-                break  # This is a third definition, so the candidates are complete.
+                # This version has yet another definition, so the list of candidates is complete.
+                break
             else:
                 candidates.append(name)
                 candidate_definition = definition
@@ -195,8 +200,8 @@ class VersionHistory:
     def _iterate_finished_versions(self) -> Iterator[tuple[str, Spec]]:
         """Yield the name and definition of each version whose deployment was not cancelled, the newest first.
 
-        If a later release enlarged or added volumes and then failed, its rollback has kept those volumes. They are
-        added to each earlier definition here, so that they do not look like a difference from the present definition.
+        A failed version may have enlarged or added volumes. A rollback keeps such volumes, so the present definition
+        still has them. They are added to each older definition here, so that they do not count as a difference.
         """
         cancelled = self._find_versions_with_events("cancelled")
         has_volumes = specs.has_volumes(self._present)
@@ -220,7 +225,8 @@ class VersionHistory:
     def make_rollback_definition(self, version: str) -> Spec:
         """Return the definition of a version, with the present number of instances.
 
-        Raises RefusedError if returning to it would release the app's persistent volumes.
+        Raises RefusedError if that version has no persistent volumes but the present version has, because the rollback
+        would give up their data.
         """
         earlier = self.fetch_definition(version)
         if specs.has_volumes(self._present) and not specs.has_volumes(earlier):
@@ -231,7 +237,7 @@ class VersionHistory:
 
 
 def _make_replacement(present: Spec, other: Spec) -> Spec:
-    """Return `other` as it would be sent to replace `present`, from which it inherits the number of instances."""
+    """Return the definition that replaces `present` by `other`, but keeps the present number of instances."""
     return specs.build_replacement(present, specs.with_instances(other, specs.instances_of(present)))
 
 

@@ -30,10 +30,10 @@ _PIECE_BYTES = 2**20
 
 
 class RunOutput:
-    """Copies the output of the tasks of the job `id` to `write`, and remembers how far each file has been read.
+    """Passes the output of a job's tasks to `write`, and remembers how far each file has been read.
 
-    `tell` receives messages about the run, such as why it is waiting. With `lines`, the output of each task starts that
-    many lines before its current end.
+    `id` is the job's id. `tell` is a callback for messages to the user, such as why the run is waiting. If `lines` is
+    given, the output of each task starts that many lines before its current end.
     """
 
     def __init__(
@@ -69,6 +69,7 @@ class RunOutput:
             else:
                 if run.completed_at:
                     return run
+                # `run.message` says why the run is waiting.
                 if run.message and (run.tasks or answered_at - began_at > _QUIET_SECONDS):
                     self._tell_once(run.message)
             time.sleep(POLL_SECONDS)

@@ -1,7 +1,8 @@
 """Reads Marathon's jobs and their runs, for the `job` commands that list them and show their history and output.
 
-A job is a one-off or scheduled command, and a "run" is one execution of it. Marathon reports a job's active,
-successful, failed and missed runs separately. This module merges them into one list of `ListedRun`.
+A job is a one-off or scheduled command, and a "run" is one execution of it. A run is "missed" if it did not start at
+its scheduled time. Marathon reports a job's active, successful, failed and missed runs separately. This module merges
+them into one list of `ListedRun`.
 """
 
 from __future__ import annotations
@@ -25,13 +26,13 @@ from mesosctl.shared.marathon_model.answers.jobs import (
 
 
 class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """One run of a job, or a series of scheduled times at which it did not run.
+    """One run of a job, or a series of missed runs.
 
-    This is also the format of the items of `runs` in the JSON output of `job history`.
+    `job history` prints these objects under `runs` in its JSON output.
     """
 
     id: str | None = None
-    """None for missed times."""
+    """None for missed runs."""
     status: str
     created_at: str
     planned_at: str | None
@@ -40,7 +41,7 @@ class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     message: str
     tasks: tuple[str, ...] = ()
     count: int = 1
-    """For missed times, how many this entry stands for."""
+    """For missed runs, how many this entry stands for."""
 
     @property
     def has_ended(self) -> bool:
@@ -66,11 +67,14 @@ def copy_output(
     write: Write,
     tell: Callable[[str], None],
 ) -> None:
-    """Pass the output of one of a job's runs to `write`. Without `run_id`, use the latest run that has a task.
+    """Pass the output of a run of the job `id` to `write`. Raises MesosctlError.
 
-    With `follow`, continue until the run has finished; a run without a task yet then qualifies too. Otherwise copy only
-    the run's last task. With `lines`, start that many lines before the end. `tell` receives messages about the run,
-    such as why it is waiting. Raises MesosctlError.
+    Without `run_id`, the latest run that has launched a task is used. With `follow`, a run that is still waiting for
+    its first task may be chosen too.
+
+    With `follow`, the output of all the run's tasks is copied until the run has finished. Otherwise only the output of
+    the last task is copied. With `lines`, the output starts that many lines before the end. `tell` receives messages
+    about the run, such as why it is waiting.
     """
     newest_first = reversed(merge_runs(fetch_job_with_runs(connection, id)))
     runs = (run for run in newest_first if run_id is None or run.id == run_id)

@@ -1,12 +1,12 @@
 """Recognizes that a release of an app or pod has failed, long before the command's timeout would expire.
 
-A release is a deployment of new code or configuration. It works once its instances run, are healthy, and are served at
-their URLs. While a command waits for that, it passes each "snapshot" (the apps' state at one poll) to a `Judgement`.
+A release is a deployment of new code or configuration. It has succeeded once its instances run, are healthy, and are
+served at their URLs. A command that waits for a release polls Marathon. Each poll gives a `Snapshot` of the apps, which
+the command passes to `Judgement.check`.
 
-A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. mesosctl's own Marathon
-measures the symptoms, and reports them in an app's `diagnosis`. `find_release_failure` decides whether they amount to a
-failure. The original Marathon measures none, and nor does ours before release 0.4. For those, the symptoms are derived
-from the snapshots here.
+A "symptom" is a sign of trouble, such as repeated crashes or an instance that cannot be placed. `find_release_failure`
+decides whether the symptoms amount to a failure. Since version 0.4, mesosctl's own Marathon measures the symptoms, and
+reports them in `app.diagnosis`. For any other Marathon, this module derives the symptoms from the snapshots.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from mesosctl.shared.marathon_model.answers.release import ReleaseFailure, find_
 from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 
 _DEFAULT_INTERVAL, _DEFAULT_DELAY = 60, 15
-"""Marathon's defaults for the seconds between two health checks, and before the first one that an agent runs."""
+"""Marathon's defaults, in seconds, for a health check's `intervalSeconds` and `delaySeconds`."""
 _REASONS_IN_TASKS = (UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE)
-"""The reasons for an unserved URL that lie with the app's tasks, and not with its labels."""
+"""The reasons for an unserved URL that are the fault of the app's tasks. All other reasons lie in its labels."""
 
 
 class ReleaseFailed(DeploymentError):
@@ -50,10 +50,12 @@ class ReleaseFailed(DeploymentError):
 class Judgement:
     """Checks each snapshot of a release, and raises ReleaseFailed when waiting longer is pointless.
 
-    An instance may be unplaced, unhealthy or unserved for `patience` seconds. The grace periods of the health checks in
-    `definitions` extend that time. `known_unserved` lists the apps whose labels request a URL that will not be served,
-    which the user already knows. `awaited_ports` returns the ports of an app that must accept connections, but do not
-    yet.
+    An instance may be unplaced, unhealthy or unserved for `patience` seconds. If the app's definition has a health
+    check with a grace period, that period extends the time. `definitions` is keyed by app id.
+
+    `apps_with_unserved_urls` has the ids of the apps whose labels request a URL that cannot be served. The user has
+    been told of those URLs, so they do not fail the release. `awaited_ports` is a function that returns the ports of an
+    app that must accept connections, but are still closed.
     """
 
     def __init__(
@@ -78,8 +80,7 @@ class Judgement:
             return
 
         for id, app in snapshot.apps.items():
-            # An app that is waiting for its dependencies still runs its old instances, so there is nothing to judge
-            # yet.
+            # An app that is waiting for its dependencies still runs its old instances, so it cannot be judged yet.
             if app.waits_for == WaitsFor.OTHER_APPS:
                 continue
 
@@ -89,6 +90,8 @@ class Judgement:
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
             symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
 
+            # Use the longest grace period of the app's health checks. Failures from before the deployment began do not
+            # count.
             checks = _list_health_checks(self._definitions.get(id, {}))
             grace = max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
             if failure := find_release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):
@@ -97,14 +100,14 @@ class Judgement:
     def list_blocking_urls(self, app: AppState) -> list[AppUrl]:
         """Return the app's URLs that are not served, and that keep its release from succeeding.
 
-        If the user knows that the app's labels cannot be served, only the faults of its tasks count.
+        For an app in `apps_with_unserved_urls`, a URL only counts if the app's tasks are at fault.
         """
         urls = app.required_urls(UrlState.NOT_SERVED)
         return [url for url in urls if url.reason in _REASONS_IN_TASKS] if app.id in self._known_unserved else urls
 
 
 def has_unservable_labels(app: AppState) -> bool:
-    """Return whether the app's labels request a URL that is not served, and that new instances would not fix."""
+    """Return whether the app's labels request a URL that cannot be served, however well the app's tasks work."""
     return any(url.reason not in _REASONS_IN_TASKS for url in app.required_urls(UrlState.NOT_SERVED))
 
 
@@ -118,7 +121,7 @@ class _SymptomObserver:
         self._definitions = definitions
         self._clock = clock
         self._first_seen: dict[tuple[str, ...], float] = {}
-        """When each symptom of the current snapshot first appeared, by the symptom's key."""
+        """When each symptom of the current snapshot first appeared. The key is a tuple that identifies the symptom."""
         self._previous_first_seen: dict[tuple[str, ...], float] = {}
         """The same for the previous snapshot."""
         self._crashed: dict[str, set[tuple[str, str]]] = defaultdict(set)
@@ -127,11 +130,13 @@ class _SymptomObserver:
     def observe(self, snapshot: Snapshot) -> dict[str, tuple[Symptom, ...]]:
         """Return the symptoms of each app in the next snapshot, by app id."""
         self._previous_first_seen, self._first_seen = self._first_seen, {}
-        # Start all durations over after an outage, because a new leader needs time for offers and health checks again.
+        # After an outage of Marathon, all durations start over. A new leader first has to get offers and run health
+        # checks.
         if snapshot.outage:
             return {}
 
-        # While any instance starts or stops, an unplaced one is no symptom: it may soon get room, or its turn.
+        # While any instance is starting or stopping, an unplaced instance is not a symptom. Resources may soon become
+        # free, or Marathon may simply be launching the instances in steps.
         is_moving = any(map(_is_moving, snapshot.apps.values()))
         return {
             id: (
@@ -143,7 +148,7 @@ class _SymptomObserver:
         }
 
     def _track_duration(self, *symptom: str) -> float:
-        """Record that the symptom with this key is present, and return for how many seconds it has been."""
+        """Record that the symptom with this key is present, and return for how many seconds it has been present."""
         self._first_seen[symptom] = self._previous_first_seen.get(symptom, self._clock())
         return self._clock() - self._first_seen[symptom]
 
@@ -154,14 +159,16 @@ class _SymptomObserver:
         if app.diagnosis:
             crashes = app.crash_loop.in_a_row if app.crash_loop else 0
         else:
-            # This Marathon reports only the latest failure, so count the different ones that the polls have seen.
+            # Without a diagnosis, Marathon reports only the latest failure. So count the distinct failures in the
+            # snapshots.
             self._crashed[app.id].add((failure.task, failure.at))
             crashes = len(self._crashed[app.id])
         yield _make_crash_symptom(failure, crashes)
 
     def _observe_health(self, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom for each new, running instance that has not passed its health checks."""
-        if not app.checked:  # it has no health checks
+        # An app without health checks has no such symptoms.
+        if not app.checked:
             return
 
         checks = _list_health_checks(self._definitions.get(app.id, {}))
@@ -197,7 +204,8 @@ class _SymptomObserver:
         fix = ""
         if app.outdated and cause in ("resources", "ports", "no-offers"):
             fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
-        # The key has the instance counts (`summary`), so the duration starts over whenever they change.
+        # `app.summary`, a text with the instance counts, is part of the key. So the duration starts over when a count
+        # changes.
         seconds = self._track_duration("placement", app.summary, app.id)
         yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle, seconds=seconds, fix=fix)
 
@@ -236,7 +244,7 @@ def _list_health_checks(spec: Spec) -> list[dict[str, Any]]:
 def _get_initial_delay(check: Mapping[str, Any], instance: Instance) -> float:
     """Return the seconds before a health check first runs.
 
-    Marathon starts the checks that it runs itself immediately. Those that an agent runs wait for `delaySeconds`.
+    A check that Marathon runs itself starts immediately. A check that an agent runs waits for `delaySeconds`.
     """
     is_pod_instance = bool(instance.containers)
     is_run_by_marathon = check.get("protocol", "HTTP") in ("HTTP", "HTTPS", "TCP") and not is_pod_instance

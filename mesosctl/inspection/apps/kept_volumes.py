@@ -1,11 +1,15 @@
 """Keeps an app's or pod's persistent volumes when it is rolled back to an earlier definition.
 
-If a release (a deployment of a new definition) has enlarged or added a volume, undoing that would destroy data. So a
-rollback deploys the earlier definition with the volumes as they are now, and these are called "kept". The label
-`KEPT_VOLUMES` records their earlier sizes, with 0 for an added volume, so that the user's file from before the release
-can still be applied. This module builds such definitions, and the messages about them.
+Suppose that a release (a deployment of a new definition) grows a volume from 100 MB to 200 MB, and then fails.
+Shrinking the volume again would destroy data. So the rollback deploys the earlier definition, but "keeps" the volume at
+200 MB. A volume that the release has added is kept too.
 
-A `Spec` is a definition as JSON, and a `RunSpec` is a parsed one.
+The user's own file may still say 100 MB, and Marathon refuses to shrink a volume. The rollback therefore records the
+earlier sizes in the label `KEPT_VOLUMES`, with 0 for an added volume. When the user applies the old file again, that
+label tells mesosctl to put the kept sizes into the definition.
+
+This module builds such definitions, and the messages about them. A `Spec` is a definition as JSON, and a `RunSpec` is a
+parsed definition.
 """
 
 from __future__ import annotations
@@ -35,7 +39,10 @@ def add_kept_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> 
 
 
 def add_volumes_of_failed_release(earlier: Spec, failed: Spec, present: Spec) -> Spec:
-    """Return the definition `earlier`, with those volumes of the `failed` release that `present` still has."""
+    """Return the definition `earlier`, plus the volumes that the `failed` release has added or enlarged.
+
+    A volume counts only as far as the `present` definition still has it.
+    """
     old, new, now = _parse_if_persistent(earlier), _parse_if_persistent(failed), _parse_if_persistent(present)
     if old is None or new is None or now is None:
         return earlier
@@ -48,11 +55,12 @@ def has_larger_volumes(spec: Spec, earlier: Spec) -> bool:
 
 
 def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
-    """Return `written`, the definition in a user's file, with any volumes that rollbacks have kept and that it lacks.
+    """Return `written`, the definition from a user's file, completed with the volumes that rollbacks have kept.
 
-    This lets the user apply the file from before a failed release again. If the file gives a volume even less than its
-    size before that release, the volume is left as written, so that Marathon refuses to shrink it. The result has the
-    label `KEPT_VOLUMES` only if volumes had to be enlarged or added.
+    This lets the user apply the file from before a failed release again. But the file may make a volume even smaller
+    than it was before that release. Such a volume is left as written, so that Marathon refuses to shrink it.
+
+    The result has the label `KEPT_VOLUMES` only if volumes had to be enlarged or added.
     """
     earlier_sizes = sizes_before(specs.labels_of(present))
     if not earlier_sizes:
@@ -81,7 +89,8 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
 
     earlier_sizes = defined_sizes(old)
     is_labelled = KEPT_VOLUMES in new.labels
-    # A rollback by an older Marathon sets no label, so the user has to keep the volume in the file.
+    # An older Marathon sets no label when it rolls back. Without the label, the user must update the volume in the
+    # file.
     reminder = "" if is_labelled else ", which has to stay in its file"
     return [
         _describe_kept_volume(new, name, earlier_sizes.get(name, 0)) + reminder
@@ -91,7 +100,7 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
 
 
 def describe_beyond_file(written: Spec, present: Spec) -> list[str]:
-    """Return a message for each volume that `with_volumes_of_rollbacks` enlarges or adds in a file's definition."""
+    """Return a message for each volume that `add_kept_volumes_to_file` would enlarge or add in `written`."""
     if KEPT_VOLUMES not in specs.labels_of(present):
         return []
     kept = _parse_if_persistent(with_volumes_of_rollbacks(written, present))
@@ -128,8 +137,10 @@ def list_volume_names(spec: Spec) -> list[str]:
 def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpec:
     """Return `new` with its volumes named as they are in the stored definition `old`.
 
-    That matters for a volume that has moved to another path. The volumes in `added`, which a failed release has added,
-    are not matched. Otherwise a new volume could be mistaken for one of them that has moved, and would not start empty.
+    The names matter if the user has moved a volume to another path, because the name links the volume to its data.
+
+    `added` names the volumes that a failed release has added, and they are left out of the matching. Otherwise a
+    brand-new volume could be mistaken for such a volume at a new path, and would not start empty.
     """
     if not (isinstance(old, App) and isinstance(new, App) and old.container):
         return new
@@ -140,7 +151,7 @@ def _with_stored_names(new: RunSpec, old: RunSpec, *, added: set[str]) -> RunSpe
 def _with_volumes(spec: Spec, kept: RunSpec) -> Spec:
     """Return the JSON definition `spec` with the volumes of `kept`.
 
-    If `kept` has the label `KEPT_VOLUMES`, its labels are taken over too.
+    If `kept` has the label `KEPT_VOLUMES`, the result also gets the labels of `kept`.
     """
     labels = {"labels": kept.labels} if KEPT_VOLUMES in kept.labels else {}
     if isinstance(kept, Pod):
@@ -161,9 +172,10 @@ def _parse_if_persistent(spec: Spec) -> RunSpec | None:
 
 
 def _fetch_existing_sizes(marathon: MarathonClient, id: str) -> VolumeSizes:
-    """Return the size of each volume that the app's instances really have, by name. The largest instance counts."""
+    """Return the real size of each of the app's volumes, by name. If the instances differ, the largest size counts."""
     try:
-        # A "resident" is an instance with persistent volumes. Its `site` lists them, and is None until they exist.
+        # A "resident" is an instance with persistent volumes. Its `site` lists the volumes, and is None until they are
+        # created.
         sites = [resident.site for resident in Residents(marathon).list() if resident.app == id and resident.site]
     except ResidentsUnsupported:
         return {}

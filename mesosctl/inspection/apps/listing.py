@@ -19,8 +19,9 @@ class ListedApp:
     state: AppState
     kind: str
     cpus: float
-    """The CPUs of one instance. `mem` is also for one instance."""
+    """The CPUs of one instance."""
     mem: float
+    """The memory of one instance, in MB."""
     runs: str
     """What it runs: an app's image and command, or the names of a pod's containers."""
     document: Document
@@ -28,9 +29,10 @@ class ListedApp:
 
 
 def list_apps(connection: ClusterConnection, *, label: str | None, part: str | None) -> Sequence[ListedApp]:
-    """Return the apps, and then the pods, that match the selector `label` and whose id contains `part`.
+    """Return the apps and then the pods, each in Marathon's order.
 
-    Either filter may be None. The order is otherwise Marathon's.
+    If `label` is given, only those that match this label selector are returned. If `part` is given, only those whose id
+    contains this text are returned.
     """
     marathon = connection.marathon
     apps = marathon.apps(label=label, id=part, embed=APP_STATE_PARTS)  # `embed` adds each app's tasks and other state
