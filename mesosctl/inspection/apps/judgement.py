@@ -137,20 +137,20 @@ class _SymptomObserver:
 
         # While any instance is starting or stopping, an unplaced instance is not a symptom. Resources may soon become
         # free, or Marathon may simply be launching the instances in steps.
-        is_moving = any(map(_is_moving, snapshot.apps.values()))
+        any_in_transition = any(map(_is_moving, snapshot.apps.values()))
         return {
             id: (
                 *self._observe_crashes(snapshot, app),
                 *self._observe_health(app),
-                *self._observe_placement(snapshot, app, is_moving),
+                *self._observe_placement(snapshot, app, any_in_transition),
             )
             for id, app in snapshot.apps.items()
         }
 
-    def _track_duration(self, *symptom: str) -> float:
+    def _track_duration(self, *key: str) -> float:
         """Record that the symptom with this key is present, and return for how many seconds it has been present."""
-        self._first_seen[symptom] = self._previous_first_seen.get(symptom, self._clock())
-        return self._clock() - self._first_seen[symptom]
+        self._first_seen[key] = self._previous_first_seen.get(key, self._clock())
+        return self._clock() - self._first_seen[key]
 
     def _observe_crashes(self, snapshot: Snapshot, app: AppState) -> Iterator[Symptom]:
         """Yield a symptom with the number of crashes, if a task of the app has failed."""
@@ -174,12 +174,12 @@ class _SymptomObserver:
         checks = _list_health_checks(self._definitions.get(app.id, {}))
         for instance in filter(_is_unproven, app.instances):
             is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
-            unanswered = f"no health check has passed on {instance.host}"
+            default_reason = f"no health check has passed on {instance.host}"
             if app.waits_for == WaitsFor.HEALTH_CHECK:
-                unanswered += f" ({app.progress})"
+                default_reason += f" ({app.progress})"
             yield Symptom(
                 kind=SymptomKind.HEALTH_CHECK,
-                reason=app.cause if is_diagnosed else unanswered,
+                reason=app.cause if is_diagnosed else default_reason,
                 seconds=self._track_duration("health", *instance.tasks),
                 start_seconds=max((_get_initial_delay(check, instance) for check in checks), default=0),
                 interval_seconds=max(
@@ -191,11 +191,11 @@ class _SymptomObserver:
                 fix="if it needs longer to start, set gracePeriodSeconds in its health check",
             )
 
-    def _observe_placement(self, snapshot: Snapshot, app: AppState, is_moving: bool) -> Iterator[Symptom]:
+    def _observe_placement(self, snapshot: Snapshot, app: AppState, any_in_transition: bool) -> Iterator[Symptom]:
         """Yield a symptom if Marathon cannot place an instance of the app, and no instance is starting or stopping."""
         obstacle = snapshot.describe_obstacle(app)
         cause = app.diagnosis.cause if app.diagnosis else ""
-        if not obstacle or is_moving:
+        if not obstacle or any_in_transition:
             return
         # In these two cases, the app is held up by something other than a lack of room.
         if app.status == AppStatus.UNHEALTHY or cause == "no-master":
