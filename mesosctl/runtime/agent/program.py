@@ -1,8 +1,9 @@
-"""The main program of mesos-agent: creates the parts of the agent, connects them, and handles its signals.
+"""The main program of mesos-agent: creates the parts of the agent, connects them, and handles signals.
 
-At its start, the agent "recovers": it reads the checkpoint of the previous agent process on this host, and takes over
-the executors that are still running. Only then does it register with the master. `launch.py` runs `DAEMON`, which is at
-the end of this file.
+The agent keeps its state on disk, in a "checkpoint". When it starts, it "recovers": it reads the checkpoint of the
+previous agent process, and takes over the executors that are still running. Only then does it register with the master.
+
+The entry point is `DAEMON`, at the end of this file. `launch.py` runs it.
 """
 
 from __future__ import annotations
@@ -70,7 +71,10 @@ ROUTE_PREFIX = "/slave(1)"
 _RECOVERY_POLL_SECONDS = 0.02
 _SHUTDOWN_POLL_SECONDS = 0.1
 _REPORT_SECONDS = 5.0
-"""How long a shutdown of the host waits for schedulers to acknowledge that tasks have ended. They may be down too."""
+"""How long a host's shutdown waits for schedulers to acknowledge that tasks have ended.
+
+The wait is short, because the schedulers may be shutting down too.
+"""
 log = logging.getLogger(PROGRAM)
 
 
@@ -103,7 +107,8 @@ async def run(flags: AgentFlags) -> None:
 
     tokens = load_executor_tokens(flags)
     auth = configure_authentication(flags, tokens)
-    # The master signs with this key the requests that it forwards to this agent. It learns the key at registration.
+    # The master uses this key to sign the requests that it forwards to this agent. The agent sends it the key when it
+    # registers.
     auth.delegation_key = secrets.token_hex(32)
     audit = AuditLog("agent")
 
@@ -125,7 +130,8 @@ async def run(flags: AgentFlags) -> None:
             log.warning("%s", warning)
     try:
         write_tls_file(flags.work_dir, os.environ)
-    except OSError as error:  # the disk may be full, and the agent makes room only later
+    # The disk may be full. That must not stop the agent here, because it frees space further below.
+    except OSError as error:
         log.warning("Cannot pass the changed TLS settings to running executors: %s", error)
 
     journal = Journal(flags.work_dir, _abort)  # writes the checkpoint
@@ -160,7 +166,8 @@ async def run(flags: AgentFlags) -> None:
     def metrics() -> dict[str, float]:
         return containers.metrics() | sandboxes.metrics() | recovery_metrics
 
-    # Start the HTTP server. The gate rejects or delays requests until the agent has recovered.
+    # Start the HTTP server. `RecoveryGate` is a middleware that rejects or delays requests until the agent has
+    # recovered.
     gate = RecoveryGate(ROUTE_PREFIX)
     routes = make_routes(
         agent, api, nested, volumes, flags, address, clock, containers.usage, metrics, containers.docker_sessions
@@ -170,7 +177,7 @@ async def run(flags: AgentFlags) -> None:
     # An executor on this host can also be recognized by its TCP connection, without a token.
     own_executors = OwnExecutors(agent)
     auth.by_connection = own_executors.identify_caller
-    # The gate comes before authentication, which needs to know the recovered executors.
+    # The gate must come before authentication, because executors can only be recognized after the recovery.
     app.middlewares.extend((audit.middleware(), browsers.middleware(), gate.middleware(), auth.middleware()))
     if flags.jsonp is False:
         app.middlewares.append(without_jsonp)
@@ -203,11 +210,13 @@ async def run(flags: AgentFlags) -> None:
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
 
     try:
-        # Recover. The fetcher comes first: it deletes its old cache, the cheapest thing to lose on a full disk.
+        # Recover. Start the fetcher (the downloader) first. It deletes its old cache, which frees space for the next
+        # steps if the disk is full.
         containers.fetcher.start()
         recovered_state = await _read_checkpoint(flags, info, reserve, collector)
         volumes.recover(recovered_state.resources)
-        # Releases before 0.3 left some data of volumes in sandboxes. Move it out before a sandbox is deleted.
+        # A bug in mesosctl before 0.3 left the data of some volumes in sandboxes. Move that data out before any sandbox
+        # can be deleted.
         await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
         _recover(flags, agent, nested, recovered_state)
         sandboxes.has_recovered = True
@@ -245,10 +254,10 @@ def _is_certificate_out_of_date(tls: Tls | None, address: ServerAddress) -> bool
 async def _read_checkpoint(
     flags: AgentFlags, info: AgentInfo, reserve: Reserve, collector: Collector
 ) -> RecoveredState:
-    """Read the checkpoint of the previous agent process, and record this start. Raises OSError.
+    """Read the checkpoint of the previous agent process, and record this start on disk. Raises OSError.
 
-    If the disk is too full for that, delete garbage first, then use up the reserved space, and as a last resort delete
-    valuable data one item at a time.
+    The disk may be too full to write to. The agent then deletes cheap garbage first, and next uses up its reserved
+    space. As a last resort, it deletes valuable data one item at a time.
     """
     work_dir = Path(flags.work_dir)
     await collector.relieve_full_disk(work_dir)
@@ -261,7 +270,10 @@ async def _read_checkpoint(
 
 
 def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovered: RecoveredState) -> None:
-    """Restore the previous agent's executors and nested containers, and kill its other processes. Raises OSError."""
+    """Restore the records of the previous agent's executors and nested containers. Raises OSError.
+
+    Then kill the processes that the previous agent has left behind, but that belong to none of these executors.
+    """
     agent.recover(recovered)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
     kill_orphans(flags.work_dir, agent.registry.list_sandboxes())
@@ -305,7 +317,7 @@ async def _serve(
 
 
 async def connect(agent: Agent, master: MasterLink) -> None:
-    """Connect to the master, after every recovered executor has subscribed again or timed out."""
+    """Stay connected to the master, but first wait until every recovered executor has subscribed again or timed out."""
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
     await master.run()
@@ -332,7 +344,7 @@ async def _wait_until(condition: Callable[[], bool], seconds: float) -> None:
 
 
 async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> None:
-    """Destroy the executors of the previous agent and give up its id, so that the next start is that of a new agent."""
+    """Destroy the executors of the previous agent and give up its id. The next start will register as a new agent."""
     containers.destroy_all()
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
@@ -340,7 +352,7 @@ async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> 
 
 
 def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[None]) -> None:
-    """Report to the master that this agent leaves for good, and end its tasks."""
+    """Tell the master that this agent leaves the cluster for good, kill all tasks, and stop the agent."""
     containers.master.send(agent_protocol.Unregister())
     containers.destroy_all()
     forget_agent_id(flags.work_dir)
@@ -350,7 +362,7 @@ def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[N
 def _abort(error: Exception) -> None:
     """Exit at once because a checkpoint cannot be written. Executors keep running.
 
-    The agent must not go on, or others would see actions that it could not remember after a restart.
+    If the agent went on, it would launch tasks and send messages that it could not remember after a restart.
     """
     log.critical("Cannot write a checkpoint: %s", error)
     os._exit(1)

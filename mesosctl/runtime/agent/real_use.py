@@ -1,6 +1,6 @@
 """Builds the response of the agent's `/monitor/usage`: the CPU, memory and disk that are in use right now.
 
-It reports measured values for the host and for each container, as opposed to what has been allocated.
+The values are measured, for the host and for each container. They are not the amounts that Mesos has allocated.
 """
 
 from __future__ import annotations
@@ -31,8 +31,10 @@ async def measure_usage(
 ) -> Json:
     """Return the host's usage as JSON. This takes a second, because CPU usage is measured between two samples.
 
-    With `containers`, the result also lists the container of each executor that the caller may see, and the containers
-    nested directly in those. Only the nested ones have a `container_id`.
+    With `containers`, the result also lists the container of each executor that the caller may see. It lists that
+    container's direct children too, such as the containers of a pod. `container_id` is set only for such children.
+
+    `usage` is a function that reads the statistics of executors' containers.
     """
     executors: dict[str, ExecutorRecord] = {}
     if containers:
@@ -93,8 +95,9 @@ def _estimate_task_memory(executor: ExecutorRecord, used: ResourceStatistics) ->
     if used.mem_anon_bytes is not None:
         return used.mem_anon_bytes + (used.mem_swap_bytes or 0)
 
-    # Only a cgroup reports `mem_total_bytes`. Without one, `mem_rss_bytes` is a sum over processes that includes the
-    # command executor. Subtract the executor's memory, because it shares most of its pages with other executors.
+    # `mem_total_bytes` is missing if the container has no cgroup. `mem_rss_bytes` is then the sum over its processes,
+    # including the command executor. Subtract the executor's memory, because the executor shares most of its pages with
+    # other executors.
     if executor.is_command and used.mem_rss_bytes and used.mem_total_bytes is None:
         with suppress(OSError):
             resident_pages = int(Path(f"/proc/{executor.pid}/statm").read_text().split()[1])
@@ -109,7 +112,7 @@ def _cpu_seconds(used: ResourceStatistics | None) -> float | None:
 
 
 def _read_cpu_ticks() -> tuple[int, int]:
-    """Return how many clock ticks the host's processors have been busy since boot, and how many have passed in all."""
+    """Return the host's busy CPU time and its total CPU time since boot, both in clock ticks."""
     with open("/proc/stat") as file:
         # The first line has the sums for all processors. `others` are irq, softirq and steal.
         user, nice, system, idle, waiting, *others = map(int, file.readline().split()[1:9])

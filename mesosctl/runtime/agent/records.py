@@ -28,7 +28,7 @@ _Capability = FrameworkInfo.Capability.Type
 
 @dataclass
 class TaskRecord:
-    """A task with its statuses, oldest first. It is STAGING as long as there are none."""
+    """A task with its statuses, oldest first. A task without any status is in the state TASK_STAGING."""
 
     info: TaskInfo
     statuses: list[TaskStatus] = field(default_factory=list)
@@ -46,7 +46,7 @@ class TaskRecord:
         return self.statuses[-1].state if self.statuses else TaskState.TASK_STAGING
 
     def add(self, status: TaskStatus) -> None:
-        """Add a status. It replaces the last one if that has the same state, as in Apache Mesos."""
+        """Add a status. If the previous status has the same state, the new one replaces it, as in Apache Mesos."""
         if self.statuses and self.statuses[-1].state is status.state:
             self.statuses.pop()
         self.statuses.append(status)
@@ -59,11 +59,12 @@ class TaskRecord:
 
 
 class ExecutorAddress(msgspec.Struct, frozen=True):
-    """The libprocess address of an executor that uses libmesos' driver, and whether it uses TLS. It is checkpointed."""
+    """Where the agent can reach an executor that uses libmesos' driver. The agent stores this on disk."""
 
     pid: str = msgspec.field(name="pid")
     """A libprocess id such as `executor(1)@10.0.0.5:40123`, not the id of a Unix process."""
     secure: bool = msgspec.field(name="secure")
+    """Whether the executor uses TLS."""
 
 
 class ExecutorState(Enum):
@@ -86,7 +87,7 @@ class EngineDown(LaunchError):
 
 @dataclass(frozen=True)
 class Ending:
-    """Why the agent ends a task or an executor. This goes into the terminal status of each task."""
+    """The reason why the agent ends a task or an executor. It is copied into the terminal status of each task."""
 
     reason: TaskStatus.Reason
     message: str
@@ -109,7 +110,7 @@ class UnusableVolume:
 
 @dataclass
 class ExecutorRecord:
-    """One run of an executor, in one container, with its tasks. `directory` is its sandbox."""
+    """One run of an executor, in one container, with its tasks. `directory` is the executor's sandbox."""
 
     info: ExecutorInfo
     container_id: str
@@ -117,26 +118,29 @@ class ExecutorRecord:
     user: str | None
     """The user that the executor runs as, or None for the agent's own user."""
     is_command: bool
-    """Whether this is the command executor, which the agent creates for a single task.
+    """Whether this is the command executor, which the agent creates to run a single task.
 
-    Clients see no `executor_id` for such a task.
+    The APIs show no `executor_id` for such a task.
     """
     launched_at: float
     recovery_timeout: float | None = None
-    """How many seconds the executor waits for an absent agent. Set only if this agent process launched it."""
+    """How many seconds the executor waits for an absent agent. None if an earlier agent process launched it."""
     state: ExecutorState = ExecutorState.REGISTERING
     pid: int | None = None
     started: int | None = None
-    """The start time of the executor's process, which guards against a reused pid.
+    """The start time of the executor's process, which tells it from a later process with the same pid.
 
-    It is set only if the previous agent process launched the executor.
+    This is set only if an earlier agent process launched the executor.
     """
     address: ExecutorAddress | None = None
     """Set if the executor uses libmesos' driver."""
     queued: dict[str, TaskRecord] = field(default_factory=dict)
     """Tasks that are not delivered to the executor yet."""
     batches: list[tuple[tuple[str, ...], bool]] = field(default_factory=list)
-    """The queued tasks in order of delivery: the ids that are delivered together, and whether they are a task group."""
+    """The queued tasks, in the batches in which they will be delivered.
+
+    Each batch is a pair: the ids of its tasks, and whether they form a task group.
+    """
     launched: dict[str, TaskRecord] = field(default_factory=dict)
     """Tasks that are delivered and not terminal."""
     terminated: dict[str, TaskRecord] = field(default_factory=dict)
@@ -177,7 +181,7 @@ class ExecutorRecord:
 
     @cached_property
     def own_resources(self) -> Resources:
-        """The resources of the executor itself, without those of its tasks."""
+        """The resources of the executor itself, without its tasks' resources."""
         return Resources.from_messages(self.info.resources)
 
     def user_of(self, task: TaskRecord) -> str | None:
@@ -201,7 +205,9 @@ class ExecutorRecord:
             yield tasks, is_group
 
     def unqueue(self, task_id: str) -> list[TaskRecord]:
-        """Remove and return a queued task and the rest of its task group. The list is empty if it is not queued."""
+        """Remove a queued task and the rest of its task group, and return them. Returns [] if the task is not
+        queued.
+        """
         for batch in self.batches:
             task_ids, _ = batch
             if task_id in task_ids:
@@ -220,13 +226,13 @@ class ExecutorRecord:
 
 @dataclass
 class FrameworkRecord:
-    """A framework with its current executors, by id, and those that have most recently completed."""
+    """A framework with its current executors, by id, and its most recently completed executors."""
 
     info: FrameworkInfo
     completed: deque[ExecutorRecord]
     executors: dict[str, ExecutorRecord] = field(default_factory=dict)
     terminating: bool = False
-    """Whether the master has shut the framework down. Its executors are then stopped, and their updates not sent."""
+    """Whether the master has shut the framework down. If so, its executors are stopped, and no updates are sent."""
 
     @property
     def info_id(self) -> FrameworkID:
@@ -259,8 +265,8 @@ class FrameworkRecord:
 def app_of(executor: ExecutorRecord) -> str | None:
     """Return the id of the Marathon app or pod that runs in an executor's container, or None.
 
-    The id is taken from the variable MARATHON_APP_ID. Other frameworks may pass that variable on by accident, so the
-    variable counts only if it matches the task's id. The ids of the tasks of `/shop/web` begin with `shop_web.`.
+    The id is taken from the variable MARATHON_APP_ID. Another framework may pass that variable on by accident, so it is
+    believed only if it matches the task's id. For the app `/shop/web`, the task's id must begin with `shop_web.`.
     """
     task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
     if task is None:

@@ -1,7 +1,7 @@
-"""Sets some disk space and inodes aside for the agent's own checkpoints, in case tasks fill the disk.
+"""Sets some disk space and inodes aside for the agent's checkpoint (its state on disk), in case tasks fill the disk.
 
-Without this reserve, an agent on a full disk could not start. It could not record that a task has ended either, and so
-could never delete that task's sandbox to free space.
+Without this reserve, an agent on a full disk could not start. Nor could it record that a task has ended, so it could
+never delete that task's sandbox to free space.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ T = TypeVar("T")
 RESERVED_BYTES = 4 * 2**20
 RESERVED_INODES = 128
 _STEPS = 16
-"""The reserve is released in this many steps, because tasks may take whatever the agent does not use at once."""
+"""The reserve is released in this many small steps. If all of it were released at once, tasks could take it."""
 
 
 def is_full(error: OSError) -> bool:
@@ -71,7 +71,7 @@ class Reserve:
     def _release_step(self) -> bool:
         """Release some space and some inodes. Returns False if there was nothing left to release.
 
-        Both are released because the error does not say which of the two has run out.
+        Both are released, because a failed write does not tell which of the two has run out.
         """
         had_blocks, had_inodes = self._release_blocks(), self._release_inodes()
         if had_blocks or had_inodes:

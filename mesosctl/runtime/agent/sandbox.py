@@ -1,7 +1,7 @@
 """Creates sandboxes, the working directories of executors and tasks, and the files and links in them.
 
-A sandbox is at `work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`, as in Apache Mesos (its
-docs/sandbox.md). `runs/latest` is a link to the newest one of an executor.
+A sandbox is at `work_dir/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER`, as in Apache Mesos (see
+its docs/sandbox.md). `runs/latest` is a link to the executor's newest sandbox.
 """
 
 from __future__ import annotations
@@ -27,11 +27,12 @@ def sandbox_path(work_dir: str, agent_id: str, framework_id: str, executor_id: s
 
 
 def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> None:
-    """Create a sandbox, owned by the user `owner` if one is given, and point the link `latest` at it.
+    """Create a sandbox, and point the link `latest` at it. If `owner` is given, the sandbox belongs to that user.
 
-    With `shielded`, the sandbox's parent folder is closed to everybody but the agent. Then no user of the host can
-    reach the sandbox, even if the task changes the sandbox's own mode. Raises OSError, and LookupError if there is no
-    such user.
+    With `shielded`, only the agent may enter the sandbox's parent folder. Then no user of the host can reach the
+    sandbox, even if the task changes the sandbox's own mode.
+
+    Raises OSError, and LookupError if the user does not exist.
     """
     directory = Path(path)
     directory.mkdir(parents=True)
@@ -48,21 +49,23 @@ def create_sandbox(path: str, owner: str | None, *, shielded: bool = False) -> N
 
 
 def grant_group_access(path: str, user: str) -> None:
-    """Give a sandbox to a user's primary group, whose members can then enter it, but not write to it.
+    """Set a sandbox's group to the primary group of `user`. Raises OSError and LookupError.
 
-    Raises OSError and LookupError.
+    The members of that group can then enter the sandbox, but not write to it.
     """
     os.chown(path, -1, look_up_account(user).pw_gid)
 
 
 @contextmanager
 def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iterator[Path]:
-    """Create a directory inside a sandbox, and yield a path that leads to it even if the task moves or replaces it.
+    """Create the directory `path` inside a sandbox, and yield a safe path to it.
 
-    Raises OSError, and LookupError if there is no user `owner`.
+    The yielded path leads to that directory even if the task moves or replaces it. If `owner` is given, the directory
+    belongs to that user. Raises OSError, and LookupError if the user does not exist.
     """
     os.makedirs(sandbox, exist_ok=True)
     with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
+        # `ids` has the owner's uid and gid. It is empty if there is no `owner`, or if that is the agent's own user.
         if ids := build_user_arguments(owner):
             os.chown(directory, ids["user"], ids["group"])
         yield directory

@@ -1,7 +1,8 @@
-"""Deletes the sandboxes (working directories) and checkpoints of containers that ended long ago.
+"""Deletes the sandboxes (working directories) of containers that ended long ago, and the agent's files about them.
 
-When a container ends, the agent sets the modification time of its sandbox. The sandbox is deleted `gc_delay` after
-that, or sooner if the garbage collector (`collector.py`) needs the space.
+Those files are called the container's "checkpoint". When a container ends, the agent sets the modification time of its
+sandbox. The sandbox expires when it is older than the flag `gc_delay`. The garbage collector (`collector.py`) deletes
+it sooner if the disk needs the space.
 """
 
 from __future__ import annotations
@@ -72,10 +73,17 @@ def mark_ended(directory: str) -> None:
 
 
 class SandboxGc:
-    """Deletes expired sandboxes, and lists the others for the garbage collector (`list_places` and `list_garbage`)."""
+    """Deletes expired sandboxes.
+
+    It also reports the other sandboxes of ended containers to the garbage collector, through `list_places` and
+    `list_garbage`.
+    """
 
     def __init__(self, work_dir: str, delay: float, clock: Clock, registry: TaskRegistry, store: Store) -> None:
-        """`delay` is `gc_delay`, in seconds. The sandboxes of containers that are in `registry` are never deleted."""
+        """`delay` is the flag `gc_delay`, in seconds. `store` holds the checkpoint.
+
+        `registry` lists the agent's current containers, whose sandboxes are never deleted.
+        """
         self._work_dir = Path(work_dir)
         self._delay = delay
         self._clock = clock
@@ -84,7 +92,7 @@ class SandboxGc:
         self._removing = asyncio.Lock()
         self._removed = self._failed = self._pending = 0  # counts for the metrics
         self.has_recovered = False
-        """Whether the registry knows the containers of the previous agent."""
+        """Whether the agent has read its checkpoint since it started. Until then, `registry` is incomplete."""
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics, by the names that Mesos uses."""
@@ -105,7 +113,9 @@ class SandboxGc:
                 await self.expire()
 
     async def expire(self) -> None:
-        """Delete the sandboxes that have expired, and those of probes. Raises OSError if they cannot be listed."""
+        """Delete the expired sandboxes, and the sandboxes of probes. Raises OSError if the sandboxes cannot be
+        listed.
+        """
         ended = await self._find_ended_sandboxes()
         oldest_kept = self._clock.now() - self._delay
         for sandbox, ended_at in ended.items():
@@ -121,8 +131,8 @@ class SandboxGc:
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
         """Return the old or the recent sandboxes of ended containers, oldest first.
 
-        Before the agent has recovered, the registry cannot tell which containers have ended. Sandboxes without a
-        running process are offered then, and are only emptied instead of deleted.
+        Until the agent has recovered, the registry cannot tell which containers have ended. During that time, this
+        returns the sandboxes in which no process runs. Removing such a sandbox only empties it.
         """
         if kind not in (Kind.OLD_SANDBOX, Kind.RECENT_SANDBOX):
             return []
@@ -142,7 +152,7 @@ class SandboxGc:
         return garbage
 
     def _directory(self) -> Path:
-        """Return the folder that holds all sandboxes, which may be a separate file system from the work directory."""
+        """Return the folder that holds all sandboxes. It may be on another file system than the work directory."""
         sandboxes = self._work_dir / "slaves"
         return sandboxes if os.path.isdir(sandboxes) else self._work_dir
 
@@ -192,10 +202,10 @@ class SandboxGc:
             self._remove_parents_and_checkpoint(sandbox)
 
     def _remove_parents_and_checkpoint(self, sandbox: Sandbox) -> None:
-        """After a sandbox was deleted, delete its parent folders if they are empty, and the matching checkpoints.
+        """After a sandbox was deleted, delete its empty parent folders, and the matching part of the checkpoint.
 
-        If the last sandbox of an executor, a framework or an earlier agent id is gone, their whole checkpoint is
-        deleted. Otherwise only the checkpoint of this one container (a "run") is deleted.
+        Normally that part is the checkpoint of this one container (a "run"). If this was the last sandbox of an
+        executor or a framework, the executor's or framework's whole checkpoint is deleted.
         """
         latest = sandbox.path.parent / LATEST_RUN
         if latest.is_symlink() and not latest.exists():
@@ -211,7 +221,8 @@ class SandboxGc:
                 break
             removed.add(folder)
 
-        # The store manages only the checkpoint of the current agent id. That of an earlier id is deleted directly.
+        # The sandbox may date from a time when this agent had another id. The store does not manage the checkpoint of
+        # such an id. That checkpoint is deleted directly, together with the id's last sandbox.
         meta = self._work_dir / META
         current_agent_id = os.path.basename(os.path.realpath(meta / LATEST))
         if sandbox.agent_id != current_agent_id:
@@ -240,7 +251,8 @@ def _list_sandboxes(work_dir: Path) -> Iterator[Path]:
 async def _empty_sandbox(sandbox: Sandbox) -> None:
     """Delete the content of a sandbox, but not the folder. Raises OSError.
 
-    This is for an agent that has not read its checkpoints yet. The folder expires later, and its checkpoint with it.
+    This is for an agent that has not read its checkpoint yet, and so cannot delete the container's part of it. The
+    empty folder expires later, and the container's checkpoint is deleted then.
     """
     _refuse_mounts(sandbox.path)
     await asyncio.to_thread(empty_tree, sandbox.path)

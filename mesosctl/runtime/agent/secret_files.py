@@ -1,8 +1,8 @@
 """Writes the values of a container's secret volumes to files, which are then linked or mounted into the container.
 
-The files are kept outside the sandboxes, so that the agent's file API cannot show them. They are in
-`runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run), or in `work_dir/secrets` if the agent is not
-root. The folder of a nested container is inside that of its parent.
+The files are kept outside the sandboxes, so that the agent's file API cannot show them. Their folder is
+`runtime_dir/secrets/AGENT/CONTAINER`, which is normally in memory (/run). If the agent is not root, they are below
+`work_dir/secrets`. The folder of a nested container is inside its parent's folder.
 """
 
 from __future__ import annotations
@@ -27,8 +27,7 @@ def is_secret(volume: Volume) -> bool:
 class SecretFiles:
     """The secret files of all containers of one agent.
 
-    A container's `name` is its id. For a nested container it is the ids from the outermost one inwards, joined with
-    dots (see `nested.name_of`).
+    In the methods, `name` is a container's id. For a nested container it has the form `PARENT_ID.CHILD_ID`.
     """
 
     def __init__(self, work_dir: str, runtime_dir: str | None = None) -> None:
@@ -42,9 +41,10 @@ class SecretFiles:
     ) -> dict[str, str]:
         """Write a file for each secret volume of a container, and return the files' paths by `container_path`.
 
-        Only `user` can read the files. With `for_docker`, the user is not known because the image chooses it. The files
-        are then readable by everybody, but lie in a folder that only the agent's user can enter. Raises OSError,
-        LookupError and ValueError.
+        Normally only `user` can read the files. A Docker image may choose any user, so `for_docker` makes the files
+        readable by everybody. To protect them on the host, only the agent's user can then enter their folder.
+
+        Raises OSError, LookupError and ValueError.
         """
         secret_volumes = filter(is_secret, container.volumes if container else ())
         files = {}
@@ -62,12 +62,13 @@ class SecretFiles:
                 if for_docker:
                     os.fchmod(file.fileno(), 0o444)
                 elif ids := build_user_arguments(user):
+                    # `ids` has the user's uid and gid. It is empty if the task runs as the agent's own user.
                     os.fchown(file.fileno(), ids["user"], ids["group"])
             files[volume.container_path] = str(path)
         return files
 
     def remove(self, name: str) -> None:
-        """Remove the secret files of a container and of those nested in it."""
+        """Remove the secret files of a container and of its nested containers."""
         if os.path.isdir(folder := self._folder(name)):
             with suppress(OSError):
                 delete_tree(folder)
@@ -80,8 +81,8 @@ class SecretFiles:
                 self.remove(name)
 
     def _folder(self, name: str) -> str:
-        # Each dot begins the folder of a nested container. The underscore keeps that folder's name from being empty, so
-        # an id that consists only of dots cannot name its parent's folder.
+        # The name `parent.child` becomes the path `parent/_child`. The underscore protects against an empty id: without
+        # it, `parent.` would become `parent/`, which is the parent's own folder.
         return f"{self._root}/{name.replace('.', '/_')}"
 
 

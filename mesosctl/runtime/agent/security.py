@@ -1,7 +1,7 @@
 """Turns the agent's flags into its authentication settings.
 
-These determine who must log in to use the agent's APIs, how executors identify themselves (with tokens that the agent
-issues), and which credentials the agent presents to the master.
+The settings determine who must log in to use the agent's APIs, and which credentials the agent presents to the master.
+Executors do not log in, but identify themselves with tokens that the agent issues.
 """
 
 from __future__ import annotations
@@ -28,11 +28,12 @@ def load_executor_tokens(flags: AgentFlags) -> Tokens | None:
 
 
 def configure_authentication(flags: AgentFlags, tokens: Tokens | None) -> Authentication:
-    """Return which kinds of access (reading, writing, executor calls) need authentication, and the valid logins.
+    """Return the settings for the agent's HTTP server: which kinds of access need authentication, and the logins.
 
-    If the agent has tokens and requires a login for writing, it requires tokens from executors too, unless
-    `--authenticate_http_executors` says otherwise. Raises ValueError for combinations of flags that Apache Mesos
-    rejects as well.
+    The kinds of access are reading, writing, and calls by executors. The flag `--authenticate_http_executors` decides
+    about executors. If it is not set, executors need tokens if the agent can issue them and writing needs a login.
+
+    Raises ValueError if the flags contradict each other. Apache Mesos rejects the same combinations.
     """
     logins = Logins(flags.logins, read_credentials(flags.http_credentials) if flags.http_credentials else None)
     realms = {Access.READ: flags.authenticate_http_readonly, Access.WRITE: flags.authenticate_http_readwrite}

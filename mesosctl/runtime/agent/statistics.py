@@ -35,7 +35,7 @@ class SharedUsage:
         self._usage = usage
         self._clock = clock
         self._covered: frozenset[str] = frozenset()
-        """The ids of the containers that `_reading` is about."""
+        """The ids of the containers that `_reading` covers."""
         self._reading: asyncio.Task[Mapping[str, ResourceStatistics]] | None = None
 
     async def __call__(self, executors: Sequence[ExecutorRecord]) -> Mapping[str, ResourceStatistics]:
@@ -73,8 +73,7 @@ def _add_limits(executor: ExecutorRecord, used: ResourceStatistics) -> ResourceS
 def read_process_usage(pids: Iterable[int]) -> dict[int, ResourceStatistics]:
     """Return, by pid, the combined usage of each process and its descendants. `timestamp` is left at 0.
 
-    Processes that have exited are left out. This blocks, so do not call it in an event loop (see
-    `processes.measure_sessions`). Raises OSError.
+    Processes that have exited are left out. This function blocks, so call it in a thread. Raises OSError.
     """
     return {
         pid: ResourceStatistics(

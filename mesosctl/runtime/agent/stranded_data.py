@@ -1,12 +1,14 @@
-"""Rescues data that a bug in releases before 0.3 left in a sandbox instead of in a persistent volume.
+"""Rescues data that a bug in mesosctl before 0.3 has left in a sandbox instead of in a persistent volume.
 
-Those agents mounted a directory of the sandbox into a Docker task where they should have mounted its volume. The data
-is "stranded" there: the next task would start with the empty volume, and the sandbox would be deleted as garbage.
+An agent of such a release did not mount the volume into a Docker task. By mistake, it mounted a directory of the task's
+sandbox. The task's data is "stranded" in that directory: the next task would start with the empty volume, and the
+sandbox would be deleted as garbage.
 
-So a starting agent moves that directory, first out of the sandbox to `volumes/rescued`, and then into the place of the
-volume. A running container does not notice, because its mount follows the directory. If the volume is on another file
-system, the data waits in `volumes/rescued` and is copied before the volume's next task starts. If the volume already
-has data of its own, the rescued data stays in `volumes/rescued` for an operator to sort out.
+So a starting agent moves the directory out of the sandbox to `WORK_DIR/volumes/rescued`, and from there into the place
+of the volume. A running container does not notice, because its mount follows the directory.
+
+If the volume is on another file system, the data waits in `volumes/rescued`, and is copied before the volume's next
+task starts. If the volume already has data, the rescued data stays in `volumes/rescued` for an operator to sort out.
 """
 
 from __future__ import annotations
@@ -35,10 +37,10 @@ RESCUED = Path("volumes", "rescued")
 _COPYING = "copying"
 """The name of a marker file beside the rescued data.
 
-The marker says that the volume holds an unfinished copy, which may be overwritten.
+While the marker exists, the volume holds an unfinished copy, which may be overwritten.
 """
 _copy_lock = threading.Lock()
-"""Prevents two copies at once. A launch that has timed out leaves its copy running in a thread."""
+"""Prevents two copies at once. That could happen because a launch that times out leaves its copying thread running."""
 
 
 class _LastUse(NamedTuple):
@@ -50,9 +52,10 @@ class _LastUse(NamedTuple):
 
 
 def rescue(work_dir: str, state: RecoveredState) -> None:
-    """For each persistent volume, move the data that its last task left in the sandbox towards the volume.
+    """Move all stranded data out of the sandboxes, and into its volume where a rename can do that.
 
-    Errors are only logged, because the agent must start in any case.
+    `state` is what the agent has read from disk at its start. Errors are only logged, because the agent must start in
+    any case.
     """
     for use in _find_last_uses(state):
         try:
@@ -64,9 +67,9 @@ def rescue(work_dir: str, state: RecoveredState) -> None:
 
 
 def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
-    """Fill the volumes among these resources with any rescued data that is waiting for them. Raises OSError.
+    """Move or copy any waiting rescued data into the volumes among these resources. Raises OSError.
 
-    No task may be using such a volume at that time.
+    Call this only while no task is using those volumes.
     """
     for volume in filter(is_volume, resources):
         if not _is_directory(_rescued_data_path(work_dir, volume)):
@@ -79,7 +82,7 @@ def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
 def _find_last_uses(state: RecoveredState) -> Iterable[_LastUse]:
     """Return the most recent use of each persistent volume that still exists."""
     existing_keys = {volume_key(resource) for resource in state.resources if is_volume(resource)}
-    # A "run" is one container of an executor. Its attribute `run` has the details that were checkpointed.
+    # A "run" is one container of an executor. `run.run` holds the stored details, such as its sandbox and launch time.
     runs = [run for framework in state.frameworks for run in framework.runs]
     runs.sort(key=lambda run: run.run.launched_at)
 
@@ -115,8 +118,8 @@ def _find_stranded_directory(use: _LastUse) -> Path | None:
     if not (was_mounted and _is_directory(directory) and os.listdir(directory)):
         return None
 
-    # The directory counts only if it was written to after the task started. A task of release 0.3 or later cannot see
-    # the directory, and any files in it were downloaded there before the task started.
+    # The directory may merely hold files that the agent downloaded before the task started. A task that was started
+    # without the bug cannot see the directory. So the data is stranded only if something was written after the start.
     started = use.task.statuses[0].timestamp or 0.0
     return directory if any(changed > started for changed in _list_write_times(directory)) else None
 
@@ -124,8 +127,8 @@ def _find_stranded_directory(use: _LastUse) -> Path | None:
 def _list_write_times(directory: Path) -> Iterator[float]:
     """Yield, for a directory and everything in it, the time when it was last written to.
 
-    That is the earlier of mtime and ctime. Unpacking an archive can set any mtime, and changing the owner sets the
-    ctime, but only writing sets both.
+    This uses the earlier of mtime and ctime, because only writing updates both. The mtime alone would mislead after an
+    archive was unpacked, and the ctime alone after a change of owner.
     """
     below = (entry.status for entry in walk_tree(directory, on_error=lambda error: None))
     for status in chain([directory.lstat()], below):
@@ -135,8 +138,8 @@ def _list_write_times(directory: Path) -> Iterator[float]:
 def _move_out_of_sandbox(work_dir: str, volume: Resource, directory: Path) -> None:
     """Move a stranded directory to `volumes/rescued`.
 
-    If the volume is empty, the data waits in `volumes/rescued` to become the volume's content. Otherwise the data is
-    put under another name, for an operator.
+    If the volume is empty, the data waits there to become the volume's content. Otherwise the data gets another name,
+    so that it is left for an operator.
     """
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
     data = _rescued_data_path(work_dir, volume)
@@ -178,7 +181,7 @@ def _move_into_volume(work_dir: str, volume: Resource) -> bool:
 def _copy_into_volume(work_dir: str, volume: Resource) -> None:
     """Copy a volume's rescued data into the volume, and then delete the original. Raises OSError.
 
-    An interrupted copy is simply repeated. Any other content in the volume is an error.
+    If an earlier copy was interrupted, it is simply repeated. Otherwise the volume must be empty.
     """
     data, target = _rescued_data_path(work_dir, volume), volume_path(work_dir, volume)
     mark = data.with_name(_COPYING)

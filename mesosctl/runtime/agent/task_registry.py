@@ -1,11 +1,12 @@
 """Keeps the records of an agent's frameworks, executors and tasks, and applies every change of a task's state.
 
-Each change is checkpointed, counted for the metrics, and sent to the scheduler as a reliable status update
-(`updates.py`). The `Agent` in `core.py` decides which changes to make. For a status that the agent creates itself, it
-passes an `Ending`, which is a reason and a message.
+The `Agent` in `core.py` decides which changes to make. Each change is checkpointed (stored on disk), counted for the
+metrics, and sent to the scheduler as a status update. `updates.py` resends an update until the scheduler acknowledges
+it. If the agent creates a status itself, an `Ending` holds the reason and the message.
 
 An executor is "retired" to its framework's history once its container is gone and all updates of its tasks have been
-acknowledged. A framework is retired once it has no executors left. What has been retired is called "completed".
+acknowledged. A framework is retired once it has no executors left. Retired executors and frameworks are called
+"completed".
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class TaskRegistry:
         """Counts since the agent started, by the name that follows `slave/` in `/metrics/snapshot`."""
         self.updates = StatusUpdates(clock, forward)
         self.is_host_stopping = False
-        """Set when the host begins to shut down (see `host_shutdown.py`). Statuses then give that as their reason."""
+        """Set when the host begins to shut down. From then on, statuses pass through `_adjust_for_host_shutdown`."""
         self._clock = clock
         self._networks = (NetworkInfo(ip_addresses=(NetworkInfo.IPAddress(ip_address=ip),)),)
         self._max_completed_executors = max_completed_executors
@@ -96,7 +97,10 @@ class TaskRegistry:
         return (framework, executor) if framework and executor else None
 
     def find_task(self, framework_id: FrameworkID, task_id: TaskID) -> tuple[FrameworkRecord, ExecutorRecord] | None:
-        """Return the framework and executor of a task, or None once its terminal status has been acknowledged."""
+        """Return the framework and the executor of a task.
+
+        Returns None if the task is unknown, or if its terminal status has been acknowledged.
+        """
         framework = self.frameworks.get(framework_id.value)
         if framework is None:
             return None
@@ -151,7 +155,8 @@ class TaskRegistry:
     ) -> None:
         """Record the new status of a task: checkpoint it, queue it for the scheduler, and update the task's record.
 
-        Fields that the sender left out are filled in. A duplicate, or a status after a terminal one, is ignored.
+        Fields that the sender left out are filled in. The status is ignored if it is a duplicate, or if the task
+        already has a terminal status.
         """
         status = replace(
             status,
@@ -180,8 +185,9 @@ class TaskRegistry:
     def end_task(
         self, framework: FrameworkRecord, executor: ExecutorRecord, task: TaskRecord, state: TaskState, ending: Ending
     ) -> None:
-        """Record a status that comes from the agent itself, and not from the task's executor. It is usually
-        terminal.
+        """Record a status that comes from the agent itself, and not from the task's executor.
+
+        `state` is terminal, with one exception: the agent reports TASK_KILLING when the host shuts down.
         """
         self.record_status(framework, executor, task, self._make_agent_status(task.info, state, ending))
 
@@ -190,7 +196,7 @@ class TaskRegistry:
     ) -> bool:
         """End the tasks that were sent to an executor but never reached it. Returns whether there were any.
 
-        These are the tasks that have no status yet, and whose ids are not among those `known` to the executor.
+        Such a task has no status yet, and is not in `received_ids`, the tasks that the executor says it has received.
         """
         lost = [task for task in executor.launched.values() if not task.statuses and task.id not in known]
         ending = Ending(TaskStatus.Reason.REASON_AGENT_RESTARTED, message)
@@ -211,9 +217,9 @@ class TaskRegistry:
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, acknowledged: bytes) -> None:
-        """Handle a scheduler's acknowledgement of the status update with the uuid `acknowledged`.
+        """Handle a scheduler's acknowledgement of the status update with the id `status_uuid`.
 
-        If that was the task's terminal status, the task is completed, and its executor may be retired.
+        If that update was the task's terminal status, the task is completed, and its executor may be retired.
         """
         owners = self.find_task(framework_id, task_id)
         if owners and self.updates.awaits(framework_id, task_id, acknowledged):
@@ -244,7 +250,7 @@ class TaskRegistry:
     def retire_framework_if_idle(self, framework: FrameworkRecord) -> None:
         """Retire a framework if it has no executors.
 
-        The framework of the test tasks of `mesosctl doctor` and `verify` is not kept in the history.
+        `mesosctl doctor` and `verify` run test tasks under a framework of their own, which is not kept in the history.
         """
         if not framework.executors and framework.id in self.frameworks:
             del self.frameworks[framework.id]
@@ -256,7 +262,9 @@ class TaskRegistry:
                 del self.completed_frameworks[oldest_id]
 
     def _end_unreported(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
-        """Complete the tasks of a framework that was shut down, without status updates, since nobody waits for them."""
+        """Complete the tasks of a framework that was shut down. No status updates are sent, since nobody waits for
+        them.
+        """
         ending = Ending(TaskStatus.Reason.REASON_FRAMEWORK_REMOVED, f"Framework {framework.id} removed")
         for task in executor.tasks():
             status = self._make_agent_status(task.info, TaskState.TASK_KILLED, ending)
@@ -291,7 +299,8 @@ class TaskRegistry:
 def _adjust_for_host_shutdown(status: TaskStatus, framework: FrameworkRecord) -> TaskStatus:
     """Return a status as schedulers should get it while the host shuts down.
 
-    It gets the label `HOST_SHUTDOWN`, and if the task is being stopped, a message that says why.
+    The status gets the label `HOST_SHUTDOWN`. A failed task is reported as killed, and a running task as being killed.
+    If the task is being stopped, the message says that the host is shutting down.
     """
     state = status.state
     if state is TaskState.TASK_FAILED:
@@ -307,6 +316,6 @@ def _adjust_for_host_shutdown(status: TaskStatus, framework: FrameworkRecord) ->
         return status
 
     message = f"The host is shutting down: {status.message}" if status.message else "The host is shutting down"
-    # An existing reason is kept. If it says that the launch failed, Marathon concludes that the task's volume is
-    # untouched.
+    # Keep an existing reason, because Marathon relies on it. For example, a failed launch tells Marathon that the task
+    # has not touched its volume.
     return replace(status, message=message, reason=status.reason or TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -1,8 +1,10 @@
 """Makes and checks the tokens with which executors authenticate to their agent.
 
-They are JSON web tokens (RFC 7519) with HS256, like those of Apache Mesos. The claims `fid`, `eid` and `cid` name the
-framework, the executor and its container. The executor finds its token in `MESOS_EXECUTOR_AUTHENTICATION_TOKEN`. A
-token is valid as long as the agent knows the container.
+As in Apache Mesos, they are JSON web tokens (RFC 7519) signed with HS256. The claims `fid`, `eid` and `cid` are the ids
+of the framework, the executor and its container. The executor finds its token in the variable
+`MESOS_EXECUTOR_AUTHENTICATION_TOKEN`.
+
+A token has no expiry time. The agent's request handlers accept it as long as the agent knows its container.
 """
 
 from __future__ import annotations
@@ -15,13 +17,13 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 from mesosctl.runtime.http.authentication import Principal
 
 PROCESS = "slave(1)"
-"""The agent's name in libprocess, the protocol of libmesos. There, each recipient of messages is called a process."""
+"""The agent's name in libprocess, the protocol of libmesos. In libprocess, a "process" is any recipient of messages."""
 
 _HEADER = {"alg": "HS256", "typ": "JWT"}
 
 
 class Tokens:
-    """Issues and verifies the tokens of one agent. Implements `Authenticator`."""
+    """Issues and verifies the tokens of one agent. The HTTP server uses `scheme` and `principal` to check requests."""
 
     scheme = "Bearer"
 
@@ -47,7 +49,7 @@ class Tokens:
             return None
 
     def make_process_name(self, container_id: str) -> str:
-        """Return a secret name for the agent's libprocess process, which only the executor in this container is told.
+        """Return a secret libprocess name for the agent. Only the executor in this container is told the name.
 
         An executor that uses libmesos' driver cannot present a token. It proves who it is by addressing its messages to
         this name.
@@ -59,7 +61,10 @@ class Tokens:
 
 
 def get_agent_process_name(tokens: Tokens | None, container_id: str) -> str:
-    """Return the libprocess name by which the executor in a container addresses the agent. With tokens it is secret."""
+    """Return the libprocess name by which a container's executor addresses the agent.
+
+    If the agent issues tokens, the name is a secret. Otherwise it is the usual name.
+    """
     return tokens.make_process_name(container_id) if tokens else PROCESS
 
 
