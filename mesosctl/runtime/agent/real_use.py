@@ -49,9 +49,9 @@ async def measure_usage(
         used = await asyncio.to_thread(nested.usage, nested_containers)
         return now, ticks, used | dict(await usage(list(executors.values())))
 
-    began, (busy_before, all_before), before = await take_sample()
+    began, (busy_before, total_before), before = await take_sample()
     await asyncio.sleep(_SAMPLE_INTERVAL_SECONDS)
-    ended, (busy_after, all_after), after = await take_sample()
+    ended, (busy_after, total_after), after = await take_sample()
 
     def describe_container(executor: ExecutorRecord, container: str) -> Json:
         used = after.get(container)
@@ -73,7 +73,7 @@ async def measure_usage(
     memory = _read_meminfo()
     disk = shutil.disk_usage(work_dir)
     return {
-        "cpus": {"used": cpus * (busy_after - busy_before) / max(all_after - all_before, 1), "total": cpus},
+        "cpus": {"used": cpus * (busy_after - busy_before) / max(total_after - total_before, 1), "total": cpus},
         "mem_bytes": {"used": memory["MemTotal"] - memory["MemAvailable"], "total": memory["MemTotal"]},
         "disk_bytes": {"used": disk.used, "total": disk.used + disk.free},
         "containers": [

@@ -192,13 +192,13 @@ class TaskRegistry:
         self.record_status(framework, executor, task, self._make_agent_status(task.info, state, ending))
 
     def drop_undelivered_tasks(
-        self, framework: FrameworkRecord, executor: ExecutorRecord, known: Set[str], message: str
+        self, framework: FrameworkRecord, executor: ExecutorRecord, received_ids: Set[str], message: str
     ) -> bool:
         """End the tasks that were sent to an executor but never reached it. Returns whether there were any.
 
         Such a task has no status yet, and is not in `received_ids`, the tasks that the executor says it has received.
         """
-        lost = [task for task in executor.launched.values() if not task.statuses and task.id not in known]
+        lost = [task for task in executor.launched.values() if not task.statuses and task.id not in received_ids]
         ending = Ending(TaskStatus.Reason.REASON_AGENT_RESTARTED, message)
         for task in lost:
             self.end_task(framework, executor, task, framework.dropped_state, ending)
@@ -216,15 +216,15 @@ class TaskRegistry:
         self.updates.add(framework.info_id, status)
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
-    def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, acknowledged: bytes) -> None:
+    def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, status_uuid: bytes) -> None:
         """Handle a scheduler's acknowledgement of the status update with the id `status_uuid`.
 
         If that update was the task's terminal status, the task is completed, and its executor may be retired.
         """
         owners = self.find_task(framework_id, task_id)
-        if owners and self.updates.awaits(framework_id, task_id, acknowledged):
-            self._checkpoint.append_acknowledgement(*owners, task_id.value, acknowledged)
-        status = self.updates.acknowledge(framework_id, task_id, acknowledged)
+        if owners and self.updates.awaits(framework_id, task_id, status_uuid):
+            self._checkpoint.append_acknowledgement(*owners, task_id.value, status_uuid)
+        status = self.updates.acknowledge(framework_id, task_id, status_uuid)
         if status is None or status.state not in TERMINAL or owners is None:
             return
 
