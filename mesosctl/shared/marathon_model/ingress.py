@@ -1,14 +1,17 @@
 """Turns the `HAPROXY_` labels of an app into routes for the ingress, the cluster's HAProxy load balancer.
 
-The labels are those of marathon-lb, such as `HAPROXY_0_VHOST` for the host name of the app's first port. A "route" says
-how one port of an app is served. A "claim" is a host name with a path, or a service port, that only one app can have.
-The module also finds wrong labels, and claims that conflict with those of other apps.
+The labels are compatible with marathon-lb. For example, `HAPROXY_0_VHOST` sets the host name for the app's first port.
+A "route" says how one port of an app is served. A "claim" is something that only one app can have: a service port, or a
+combination of a host name and a path. The module also finds wrong labels, and conflicts between the claims of two apps.
 
-Two labels have "group" in their name. `HAPROXY_GROUP` selects the load balancers that serve a port, and so decides who
-can reach it. Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, may share their claims.
+Two labels have "group" in their name, and neither means a Marathon group:
 
-The values end up in the configuration of a process that runs as root. The patterns of the types below are therefore
-allow-lists. Marathon checks the labels against them, and the ingress checks again when it decodes a route.
+- `HAPROXY_GROUP` selects the load balancers that serve a port, and so decides who can reach the port.
+- Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, may share their claims.
+
+The labels' values end up in HAProxy's configuration, and HAProxy runs as root. So the annotated types below, such as
+`HostName`, allow only harmless characters. Marathon checks the labels against these types, and the ingress checks them
+again when it decodes a route.
 """
 
 from __future__ import annotations
@@ -43,7 +46,10 @@ USUAL_GROUPS = frozenset({"external", INTERNAL})
 
 
 class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
-    """The settings of an ingress that decide at which URLs it serves an app. The defaults apply if they are unknown."""
+    """The settings of an ingress that determine an app's URLs, and who can reach them.
+
+    If the real settings are unknown, the defaults of these fields are used, and `is_reported` is false.
+    """
 
     public_groups: frozenset[str] = frozenset({"external"})
     has_https: bool = False
@@ -54,17 +60,18 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     private_ports: bool = False
     """Whether a service port is public only if the port's own labels ask for that."""
     has_proxies: bool = False
-    """Whether the ingress trusts load balancers in front of it, which may terminate TLS."""
+    """Whether the ingress is behind other load balancers that it trusts. Those load balancers may terminate TLS."""
     certified: tuple[str, ...] | None = None
-    """The host names that the ingress's certificates are for. They may have wildcards.
+    """The host names that the ingress has certificates for. The names may have wildcards.
 
     This is None if the names are unknown, or if certificates are obtained on demand.
     """
     is_reported: bool = False
-    """Whether these are the ingress's real settings. If they are only defaults, it may serve further groups."""
+    """Whether these are the ingress's real settings. If not, the ingress may serve more groups than `groups` lists."""
 
     @property
     def groups(self) -> frozenset[str]:
+        """The values of `HAPROXY_GROUP` that this ingress serves."""
         return self.public_groups | {INTERNAL}
 
     @property
@@ -106,8 +113,9 @@ class Upstream(msgspec.Struct, frozen=True):
     state: Literal["ready", "unknown", "unreachable"] = "ready"
     """Whether the task is known to be able to serve.
 
-    `unknown` means that a new Marathon leader has no results of its health checks yet. `unreachable` means that the
-    task was serving until the master or Marathon lost contact with it. Such a task is used only if there is no other.
+    `unknown` means that a new Marathon leader has no results of the task's health checks yet. `unreachable` means that
+    the task was serving until the master or Marathon lost contact with it. HAProxy uses an unreachable task only if the
+    route has no other task.
     """
 
 
@@ -135,13 +143,13 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     location_prefix: UrlPath | None = None
     deployment_group: Word | None = None
     timeout: Annotated[int, Meta(ge=1, le=86400)] | None = None
-    """For how many seconds a task may send nothing."""
+    """The number of seconds that HAProxy waits for a task that sends nothing."""
     protocol: Literal["http1", "h2"] = "http1"
     """The protocol between HAProxy and the tasks. `h2` is HTTP/2 without TLS, which gRPC needs."""
     publishes_port: bool = False
     """Whether the labels explicitly ask for the service port to be public. See `IngressFacts.private_ports`."""
     checked: bool = False
-    """Whether Marathon's health checks connect to this port, so that HAProxy may do so too."""
+    """Whether Marathon's health checks connect to this port. If so, HAProxy may safely check the port too."""
     instances: int = 0
     upstreams: tuple[Upstream, ...] = ()
 
@@ -149,15 +157,15 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     def owner(self) -> tuple[str, str | None, int]:
         """The key that identifies who holds this route's claims: (app id, deployment group, port index).
 
-        For an app in a deployment group, the id is that of its parent group in Marathon. So the blue and the green
-        version of an app count as one owner.
+        If the app is in a deployment group, the id of its parent group in Marathon replaces the app id. So
+        `/shop/web-blue` and `/shop/web-green` count as one owner if they have the same deployment group.
         """
         owner_id = self.app.rpartition("/")[0] if self.deployment_group else self.app
         return (owner_id, self.deployment_group, self.index)
 
     @property
     def claims(self) -> set[IngressClaim]:
-        """The host names, each with each path, and the service port that this route needs for itself."""
+        """What this route needs for itself: its service port, and every combination of its host names and paths."""
         paths = [path.lower() for path in self.paths] or ["/"]
         claims = {IngressClaim(f"host name {host}", path) for host in self.hosts for path in paths}
         if self.port:
@@ -212,11 +220,11 @@ class LabelProblem(NamedTuple):
 
 
 class Exposure(NamedTuple):
-    """The routes that an app's labels ask for, and the problems with those labels."""
+    """How an app is exposed: the routes that its labels ask for, and the problems with those labels."""
 
     routes: tuple[IngressRoute, ...] = ()
     refused: tuple[IngressRoute, ...] = ()
-    """The routes that have a wrong label. They are not served, but no other app can take their host names and ports."""
+    """The routes that have a seriously wrong label. They are not served, but they still hold their claims."""
     label_problems: tuple[LabelProblem, ...] = ()
 
     @property
@@ -300,7 +308,10 @@ _IGNORED = "is not supported, and is ignored"
 _SCRIPT_LABEL = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
 """Matches labels that are meant for deployment scripts. They are not reported as unsupported."""
 _RESTRICTS_ACCESS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
-"""Matches the names and values of unsupported labels that may restrict access. Ignoring one could expose the app."""
+"""Matches the name or value of an unsupported label that may be meant to restrict access.
+
+Ignoring such a label could expose the app, so the port is not served at all.
+"""
 _PORT_LABEL = re.compile(r"HAPROXY_([0-9]{1,4})_(.*)", re.DOTALL)
 
 
@@ -309,9 +320,9 @@ def has_labels(app: App) -> bool:
 
 
 def labelled_ports(app: App) -> set[int]:
-    """Return the ports on which the ingress listens for an app with `HAPROXY_` labels.
+    """Return the ports that the ingress listens on for an app. The set is empty if the app has no `HAPROXY_` labels.
 
-    They may differ from the app's service ports, which a label can override.
+    These ports may differ from the app's service ports, because the label `HAPROXY_n_PORT` overrides a service port.
     """
     return {route.port for route in _list_claiming_routes(app) if route.port} if has_labels(app) else set()
 
@@ -319,10 +330,12 @@ def labelled_ports(app: App) -> set[int]:
 def compute_exposure(app: App) -> Exposure:
     """Read an app's labels, and return a route for each enabled TCP port, together with the problems of the labels.
 
-    The routes have no upstreams yet. A port with a serious problem gets a refused route.
+    The routes do not list the app's tasks (`upstreams`) yet. If a port has a serious problem, its route is put into
+    `Exposure.refused`.
     """
     if app.requirePorts and not has_labels(app):
-        # The app's ports are host ports, which several apps may have in common, so they cannot serve as service ports.
+        # With `requirePorts`, the app's ports are fixed host ports. Several apps may use the same host port on
+        # different agents, whereas a service port must be unique. So such an app gets no routes unless it has labels.
         return Exposure()
 
     labels_by_port, problems = _group_labels_by_port(app)
@@ -350,7 +363,7 @@ def compute_exposure(app: App) -> Exposure:
             else:
                 routes.append(route)
         elif labels:
-            # The ingress cannot serve UDP. Report that once, at any one of the port's labels.
+            # The ingress cannot serve UDP. Report that only once for the port. It does not matter which label is named.
             last_label = [*labels.values()][-1]
             port_problems.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
 
@@ -361,7 +374,7 @@ def compute_exposure(app: App) -> Exposure:
 def pod_problems(pod: Pod) -> list[str]:
     """Return a warning if a pod has `HAPROXY_` labels.
 
-    Such labels have no meaning, because marathon-lb defines none for pods.
+    Such labels have no meaning, because marathon-lb defines no labels for pods.
     """
     labels = [pod.labels, *(container.labels for container in pod.containers), *(port.labels for port in pod.endpoints)]
     if any(name.startswith("HAPROXY_") for names in labels for name in names):
@@ -378,7 +391,7 @@ def _group_labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelPro
     """Return the labels of each port of an app, and the problems of the labels that belong to no port.
 
     A port's labels are a mapping from suffix to full name, such as `{"VHOST": "HAPROXY_0_VHOST"}`. A label for the
-    whole app applies to each port that has no such label of its own.
+    whole app, such as `HAPROXY_GROUP`, applies to each port that does not override it.
     """
     app_wide_labels = {suffix: f"HAPROXY_{suffix}" for suffix in APP_LABELS if f"HAPROXY_{suffix}" in app.labels}
     by_port = [dict(app_wide_labels) for _ in app.ports]
@@ -419,7 +432,7 @@ def _parse_route_fields(app: App, index: int, labels: dict[str, str], problems: 
         if suffix in _LABELS:
             field, parse, expected = _LABELS[suffix]
             try:
-                # Converting a dummy route checks the value against the allow-list of the field's type.
+                # Put the value into a dummy route, so that msgspec checks the value against the field's annotated type.
                 trial_route = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
                 fields[field] = getattr(trial_route, field)
             except (ValueError, msgspec.ValidationError):
@@ -449,9 +462,9 @@ def _needs_http(fields: dict[str, Any]) -> bool:
 def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
     """Return whether the labels of a port explicitly ask for its service port to be public.
 
-    A `PORT` label always does. Otherwise a port with a host name is meant to be reached only by that name. A port
-    without a host name needs a `GROUP` label of its own. If the app has only one port, the app-wide `HAPROXY_GROUP` is
-    enough.
+    A `PORT` label always counts as such a request. Without a `PORT` label, a port with a host name is meant to be
+    reached only by that name, so the answer is no. For a port without a host name, the port's own `GROUP` label counts
+    as a request. The app-wide `HAPROXY_GROUP` counts only if the app has a single port.
     """
     if "PORT" in labels:
         return True
@@ -494,7 +507,7 @@ def _prefixes_overlap(prefix: str, other: str) -> bool:
 def _build_route(
     app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]
 ) -> IngressRoute:
-    """Return the route of one port, with the `fields` that its labels set and with defaults for the others."""
+    """Return the route of one port. `fields` has what the port's labels set, and the other fields get defaults."""
     defaults: dict[str, Any] = {
         "port": service_port or None,
         "mode": "http" if _needs_http(fields) or check_protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
@@ -505,16 +518,17 @@ def _build_route(
 
 
 def _list_claiming_routes(app: App) -> tuple[IngressRoute, ...]:
-    """Return all routes of an app that hold claims, which includes the refused ones."""
+    """Return all routes of an app that hold claims. The refused routes hold claims too."""
     exposed = compute_exposure(app)
     return exposed.routes + exposed.refused
 
 
 def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
-    """Yield (app id, reason) for each wrong label with which a change would stop a port from being served.
+    """Yield (app id, reason) for each wrong label that would stop a port from being served after a change.
 
-    `changed` has the old and the new definition of each app. Only ports in the groups `external` and `internal` count.
-    Another group may belong to a different load balancer, which supports more labels.
+    `changed` has the old and the new definition of each app. Only ports that were served before count, and only if
+    their `HAPROXY_GROUP` is `external` or `internal`. Any other group may belong to a different load balancer, which
+    may support more labels than the ingress does.
     """
     for old, new in changed:
         if not old or old.labels == new.labels:
@@ -535,19 +549,21 @@ def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tupl
 def find_new_conflicts(
     changed: Iterable[tuple[App | None, App]], apps: Iterable[App], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str]]:
-    """Yield (app id, reason) for each claim that a change adds although another of `apps` holds it.
+    """Yield (app id, reason) for each claim that a change adds although another app holds the claim.
 
-    `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
-    given id. Two apps can share a host name (with different paths) or a deployment group only if the user may change
-    both.
+    `changed` has the old and the new definition of each changed app, and `apps` has all apps after the change.
+
+    Two apps can normally share a host name (with different paths) or a deployment group. But that is also a conflict if
+    the user may not change the other app. `is_own(id)` says whether the user may change an app.
     """
     new_claims = [new_claim for old, new in changed for new_claim in _find_new_claims(old, new)]
     if not new_claims:
         return
 
-    # For each claim: its owners (see `IngressRoute.owner`), each with the first of its apps that makes the claim.
+    # Maps each claim to the owners that make it (see `IngressRoute.owner`), and each owner to one of its apps.
     holders: dict[IngressClaim, dict[object, str]] = {}
-    # For each claimed name, whatever the path: the first claim of an app that the user may not change, and that app.
+    # Covers only the apps that the user may not change. Maps each name that such an app claims, with any path, to the
+    # first such claim and its app.
     foreign_by_name: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _list_claiming_routes(app)):
         for claim in _claims_including_group(route):
@@ -566,7 +582,7 @@ def find_new_conflicts(
 
 
 def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
-    """Yield each claim of the new definition, with its route, unless the same owner held it in the old definition."""
+    """Yield each claim of the new definition, with its route. Skip the claims that the same owner held before."""
     old_routes = _list_claiming_routes(old) if old else ()
     held = {(claim, route.owner) for route in old_routes for claim in _claims_including_group(route)}
     for route in _list_claiming_routes(new):
@@ -574,9 +590,9 @@ def _find_new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, 
 
 
 def _claims_including_group(route: IngressRoute) -> set[IngressClaim]:
-    """Return a route's claims, plus a claim to its deployment group if it has one."""
+    """Return a route's claims. If the route is in a deployment group, add a claim to that group."""
     parent, group, index = route.owner
     if not group:
         return route.claims
-    # The port's index takes the place of a path.
+    # This claim has no URL path, so its `path` is used for the port's index.
     return route.claims | {IngressClaim(f"deployment group {parent}/{group}", f":{index}")}

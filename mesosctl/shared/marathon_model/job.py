@@ -14,7 +14,7 @@ from mesosctl.shared.marathon_model.app import App, DockerParameter, EnvSecret, 
 from mesosctl.shared.marathon_model.app_parser import parse_app
 
 ONE_OFF = "MESOSCTL_ONE_OFF"
-"""With this label set to `true`, Marathon removes a job some time after its last run."""
+"""The name of a label. If a job sets it to `true`, Marathon removes the job some time after its last run."""
 
 
 class JobDocker(msgspec.Struct, frozen=True):
@@ -57,7 +57,7 @@ class JobPlacement(msgspec.Struct, frozen=True):
 class Restart(msgspec.Struct, frozen=True):
     policy: Literal["NEVER", "ON_FAILURE"] = "NEVER"
     activeDeadlineSeconds: int | None = None
-    """For how long after a run's creation a failed task is restarted. None means without limit."""
+    """A failed task is restarted only within this many seconds after its run was created. None means no limit."""
 
 
 class JobTask(msgspec.Struct, frozen=True):
@@ -101,11 +101,11 @@ class JobSpec(msgspec.Struct, frozen=True):
     description: str = ""
     labels: dict[str, str] = {}
     schedules: tuple[JobSchedule, ...] = ()
-    """The job's schedules, of which there is at most one."""
+    """A job has at most one schedule, although the API uses a list."""
 
     @property
     def schedule(self) -> JobSchedule | None:
-        """The schedule, if there is one and it is enabled."""
+        """The job's schedule, or None if it has no schedule or the schedule is disabled."""
         return next((schedule for schedule in self.schedules if schedule.enabled), None)
 
 
@@ -121,7 +121,7 @@ def job_json(value: JobSpec | JobSchedule) -> dict[str, Any]:
 
 
 def make_job_app(job: JobSpec) -> App:
-    """Return the app whose instance would be this job's task. The job must already have passed `admit_job`."""
+    """Return the app that is equivalent to a job's task. The job must already have been validated by `admit_job`."""
     return parse_app(make_app_form(job))
 
 

@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model.validation_limits import find_excess
 
 _MAX_ID_LENGTH = 198
 _READ_ONLY = re.compile(r"/(activeRuns|history|historySummary|nextRunAt|schedules\(\d+\)/nextRunAt)")
-"""Matches the fields that Marathon adds when it shows a job. A client may send them back."""
+"""Matches the fields that Marathon adds when it shows a job. They are tolerated when a client sends a job back."""
 _UNSUPPORTED_FIELDS = {"/dependencies": "dependencies between jobs are not supported; run the steps in one command"}
 _MINIMA = {"cpus": 0.01, "mem": 32, "maxLaunchDelay": 1}
 _JOB_PATHS = {
@@ -46,9 +46,9 @@ _replace = msgspec.structs.replace
 def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     """Parse and check the JSON of a job, and return the job if it is acceptable.
 
-    `old` is the stored job that it would replace, if any. Raise InvalidJson if the JSON cannot be read, or
-    ValidationError with everything that is wrong. The cron expression and the time zone are left for the caller to
-    check.
+    `setup` has Marathon's settings. If the job replaces a stored job, `old` is the stored one. Raise InvalidJson if the
+    JSON cannot be read, or a ValidationError that lists everything that is wrong. The caller must check the cron
+    expression and the time zone.
     """
     job = read(raw, JobSpec)
     if too_large := find_excess(job, setup.limits, old):
@@ -62,7 +62,8 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     try:
         admit("app", form, parse, setup, make_job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
-        # A job has its own rules for ids, and stricter minimums, so do not report those fields a second time.
+        # The job's own rules have already checked the id, and fields with stricter minimums such as `cpus`. Do not
+        # report the same field a second time. `/run/id` is what the app's path `/id` is translated to.
         reported_paths = {"/run/id", *(violation.path for violation in violations)}
         violations += [
             violation
@@ -72,14 +73,15 @@ def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     if violations:
         raise ValidationError(*violations)
 
-    # Store the name of the default network in the job, because the next Marathon leader may have another default.
+    # Parsing the app fills in the default network's name. Store that name in the job, because the next Marathon leader
+    # may have another default.
     return _replace(job, run=_replace(job.run, networks=parse().networks)) if job.run.networks else job
 
 
 def admit_schedule(raw: object) -> JobSchedule:
     """Parse and check the JSON of a schedule, and return the schedule.
 
-    Raise InvalidJson or ValidationError if it is wrong.
+    Raise InvalidJson or ValidationError if the JSON is wrong.
     """
     schedule = read(raw, JobSchedule)
     violations = [
@@ -92,7 +94,7 @@ def admit_schedule(raw: object) -> JobSchedule:
 
 
 def translate_app_violations(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
-    """Return the violations of a job's equivalent app, with their paths changed to those of the job's own fields."""
+    """Return the violations of a job's equivalent app, with each path translated to the job's own field."""
     return [
         _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=job_field(job, violation.path))
         for violation in violations
@@ -128,10 +130,10 @@ def _check_schedule_rules(schedule: JobSchedule, path: str) -> Iterator[Violatio
 
 
 def _find_unknown_fields(raw: object, known: object, path: str) -> Iterator[Violation]:
-    """Yield a violation for each field of the client's JSON that parsing has dropped.
+    """Yield a violation for each field of the client's JSON that parsing has dropped, because the field is unknown.
 
-    `raw` is what the client sent, and `known` is the parsed struct, converted back to JSON. Both are at `path` in the
-    definition. Nulls, comments and read-only fields may be dropped.
+    `raw` is what the client sent, and `parsed` is the parsed struct, converted back to JSON. Both are at `path` in the
+    definition. A dropped field is not reported if it is null, read-only, or a comment (a name such as `_note`).
     """
     if isinstance(raw, list) and isinstance(known, list | tuple):
         for index, (item, known_item) in enumerate(zip(raw, known, strict=True)):

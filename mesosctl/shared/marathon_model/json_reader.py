@@ -1,8 +1,9 @@
 """Converts the JSON that clients send to Marathon into msgspec structs, which are called "forms" here.
 
-Only the types of values are checked, and enumerated values may be written in any case. The behaviour follows the JSON
-library of the original Marathon: null means that a field was left out, and unknown fields are ignored. An error has the
-path of the field and one of that library's keys, such as `error.path.missing` or `error.expected.jsnumber`.
+Only the types of values are checked. Enumerated values may be written in upper or lower case. The behaviour follows the
+JSON library of the original Marathon: null means that a field was left out, and unknown fields are ignored. An error
+consists of the field's path and one of that library's error codes, such as `error.path.missing` or
+`error.expected.jsnumber`.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from mesosctl.shared.marathon_model.errors import InvalidJson, Violation
 Form = TypeVar("Form", bound=msgspec.Struct)
 
 _MAX_DEPTH = 200
-"""How deeply lists and objects may be nested. This is enough for as many nested groups as fit into an id."""
+"""How deeply lists and objects may be nested. Nested groups are the deepest JSON that Marathon needs to read."""
 
 _EXPECTED = {
     "int": "error.expected.jsnumber",
@@ -29,14 +30,14 @@ _EXPECTED = {
     "array": "error.expected.jsarray",
     "object": "error.expected.jsobject",
 }
-"""Marathon's error key for each type that msgspec may report as expected."""
+"""Maps the type that a msgspec error says was expected to Marathon's error code."""
 _MESSAGE = re.compile(r"(?P<what>.*?)(?: - at `(?P<where>[^`]*)`)?")
 
 
 def read(raw: object, form: type[Form]) -> Form:
     """Convert decoded JSON into a struct of the type `form`.
 
-    Raise InvalidJson with the first error in each top-level field.
+    If the JSON does not fit, raise an InvalidJson that lists the first error of each faulty top-level field.
     """
     normalized = _get_form_enumerations(form).correct_case(_normalize_json(raw))
     errors_by_field: dict[str, Violation] = {}
@@ -62,10 +63,11 @@ def read(raw: object, form: type[Form]) -> Form:
 
 
 class _Enumerations:
-    """A tree that records which enumerated (`Literal`) values a type accepts, and in which fields and list items.
+    """The enumerated (`Literal`) values that a type accepts, used to correct their case: `docker` becomes `DOCKER`.
 
-    It is used to correct the case of such values. An instance is falsy if the type has no such values. No form contains
-    itself, so the recursion that builds the tree ends.
+    An instance is a tree with the same shape as the type, so it also covers the type's fields and list items. An
+    instance is falsy if the type has no enumerated values anywhere. Building the tree is recursive, and would not end
+    if a form contained itself, but no form does.
     """
 
     def __init__(self, *kinds: msgspec.inspect.Type) -> None:
@@ -122,14 +124,14 @@ def _normalize_json(value: object, depth: int = 0) -> object:
 
 
 def _translate_error(message: str) -> Violation:
-    """Turn an error message of msgspec into a violation with Marathon's style of path and its error key.
+    """Turn an error message of msgspec into a violation with a path and an error code in Marathon's style.
 
     For example, the location `$.ports[0].name` becomes `/ports(0)/name`.
     """
     parsed = _MESSAGE.fullmatch(message)
     assert parsed is not None
     what, where = parsed["what"], parsed["where"] or "$"
-    # msgspec writes `[...]` for the key of a dict, which it does not report.
+    # msgspec does not report the key of a dict, and writes `[...]` instead. Drop that placeholder.
     location = where.removeprefix("$").replace("[...]", "")
     path = re.sub(r"\[(\d+)\]", r"(\1)", location).replace(".", "/")
 

@@ -1,8 +1,10 @@
 """Finds the changes that would take away a host name, service port, DNS name or virtual IP (VIP) from another app.
 
-Marathon refuses such changes, and the preview of a change reports them. Both functions compare the tree of groups
-before the change (`old`) with the one after it (`new`). `is_own` says whether the user may change the app with a given
-id. Where two apps can share a name at all, the user must be allowed to change both.
+Marathon refuses such changes, and the preview of a change reports them. Both functions compare Marathon's tree of
+groups before the change (`old`) with the tree after the change (`new`).
+
+Some names can be shared: for example, two apps can use one host name with different paths. But sharing also counts as a
+conflict if the user may not change the other app. `is_own(id)` says whether the user may change an app.
 """
 
 from __future__ import annotations
@@ -23,15 +25,16 @@ def find_ingress_conflicts(
 ) -> list[Violation]:
     """Return a violation for each host name or service port that the change would take from another app.
 
-    If the cluster has an ingress (its load balancer), also report wrong labels that would stop it from serving an app,
-    and apps that would lose a name to another app of their blue-green deployment group.
+    If the cluster has an ingress (its load balancer), two more problems are reported. One is a wrong label that would
+    stop the ingress from serving an app. The other is an app that would lose a host name or port to another app of its
+    blue-green deployment group.
     """
     changed: list[tuple[App | None, App]] = []
     for before, after in find_touched_specs(old, new).values():
         if isinstance(after, App):
             changed.append((before if isinstance(before, App) else None, after))
 
-    # Both are ordered sets of (app id, reason).
+    # `taken` and `outages` are dicts that serve as ordered sets of (app id, reason).
     taken = dict.fromkeys(find_new_conflicts(changed, collect_apps(new).values(), is_own))
     outages = dict.fromkeys(find_new_outages(changed) if has_ingress else ())
     if has_ingress and any(list_deployment_groups(app) for _, app in changed):

@@ -1,13 +1,15 @@
-"""Computes the DNS names and VIPs of apps and pods, and decides which app gets a name that several ask for.
+"""Computes the DNS names and VIPs of apps and pods, and decides which app gets a name that several apps ask for.
 
-DNS names are formed as in mesos-dns: the app `/shop/web` is `web-shop.marathon.mesos`. A VIP is a load-balanced name
-and port, which a port of an app asks for with a label such as `VIP_0=/shop/db:5432`. An app's "top group" is the first
-segment of its id, here `/shop`. A "DNS label" is the part of a name between two dots; any other label is Marathon's.
-A `RunSpec` is an app or a pod.
+DNS names are formed as in mesos-dns: the app `/shop/web` is `web-shop.marathon.mesos`. A VIP (virtual IP) is a
+load-balanced name and port. An app asks for a VIP by giving one of its ports a label such as `VIP_0=/shop/db:5432`.
+Here `/shop/db` is the VIP's "path".
 
-The structs are Marathon's answer to `/v2/names`, from which each agent's host configures unbound and HAProxy. As their
-values end up in those configurations, the patterns of their types are allow-lists. The host checks them again when it
-decodes the answer.
+A "DNS label" is the part of a DNS name between two dots. The word "label" alone means a key and value in a Marathon
+definition. An app's "top group" is the first segment of its id, here `/shop`. A `RunSpec` is an app or a pod.
+
+The msgspec structs make up Marathon's answer to `/v2/names`. Each agent's host uses that answer to configure unbound
+(a DNS server) and HAProxy. The values end up in configuration files, so the annotated types such as `DnsLabel` allow
+only harmless characters. The host checks the values again when it decodes the answer.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ _MENTION = re.compile(r"\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory")
 """Matches the end of a name in one of the cluster's DNS zones. It does not match `org.apache.mesos.Main`."""
 _LABEL = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
 _LONGEST_NAME = 150
-"""The longest name without its domain. It leaves room for a port's name and the domain in the 253 characters of DNS."""
+"""The longest name without its domain. DNS allows 253 characters, which must also hold a port's name and the domain."""
 _NAME = re.compile(rf"\A{_LABEL}(?:\.{_LABEL})*\Z")
 DnsLabel = Annotated[str, Meta(pattern=rf"\A{_LABEL}\Z")]
 RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST_NAME)]
@@ -56,7 +58,7 @@ class TaskPort(msgspec.Struct, frozen=True, array_like=True):
 
 
 class NamedTask(msgspec.Struct, frozen=True):
-    """A task with its own DNS label, and the host and ports at which it is reached."""
+    """A task, with its own DNS label and the host and ports where it can be reached."""
 
     name: DnsLabel
     host: str
@@ -64,12 +66,12 @@ class NamedTask(msgspec.Struct, frozen=True):
 
 
 class VipRoute(msgspec.Struct, frozen=True):
-    """A VIP, with the tasks to which HAProxy forwards its connections."""
+    """A VIP, and the tasks (`upstreams`) that HAProxy forwards its connections to."""
 
     name: RelativeName
     port: PortNumber
     checked: bool = False
-    """Whether Marathon's health checks connect to this port, so that HAProxy may do so too."""
+    """Whether Marathon's health checks connect to this port. If so, HAProxy may safely check the port too."""
     instances: int = 0
     upstreams: tuple[Upstream, ...] = ()
 
@@ -88,9 +90,9 @@ class NamesAnswer(msgspec.Struct):
 
     digest: str
     apps: dict[str, msgspec.Raw]
-    """The encoded `NamedApp` of each app and pod, or null for one that was removed."""
+    """The encoded `NamedApp` of each app and pod, by id. The value is null if the app or pod was removed."""
     complete: bool
-    """Whether `apps` has all apps. If not, it has only those that have changed since the digest in the request."""
+    """Whether `apps` has all apps. If not, it has only the apps that have changed since the digest in the request."""
     blank: bool
     """Whether Marathon has no state at all."""
     master: tuple[str, PortNumber] | None
@@ -103,10 +105,10 @@ class VipLabel(NamedTuple):
     """A valid VIP label of a port."""
 
     name: str
-    """The path without its slashes, such as `shopdb`."""
+    """The VIP's name, which is its path without the slashes, such as `shopdb`."""
     port: int
     path: str
-    """The path as the label has it, in lower case, such as `/shop/db`."""
+    """The VIP's path as it is written in the label, in lower case, such as `/shop/db`."""
     port_index: int
 
 
@@ -128,9 +130,10 @@ class NameClaim(NamedTuple):
     name: str
     app: str
     sharing: tuple[str, ...]
-    """Says with whom the name can be shared: two apps can both have it only if this is equal in their claims.
+    """The sharing key. Two apps can have the same name only if their claims have equal sharing keys.
 
-    It is the app's id for a DNS name, and the app's group and the VIP's path for a VIP.
+    For a DNS name, the key is the app's id, so no other app can share the name. For a VIP, the key is the app's group
+    and the VIP's path.
     """
     is_foreign: bool = False
     """Whether this is a VIP whose path is outside the app's top group."""
@@ -187,8 +190,9 @@ def is_shortened(id: str) -> bool:
 def app_names(id: str) -> tuple[str, ...]:
     """Return the DNS names of an id, without the domain: `/shop/web` has `web-shop` and `web.shop`.
 
-    If the name with dashes is too long, it is shortened as in `web-of-a-long-na-HASH-shop`. The hash of the id keeps it
-    unique. It still ends with the top group, so that it cannot be a name of another top group.
+    If the name with dashes is too long, it is shortened as in `web-of-a-long-na-HASH-shop`. The hash of the id keeps
+    the shortened name unique. The name still ends with the top group, so that it cannot collide with the names of apps
+    in another top group.
     """
     dashed = _dashify(_reverse_id(id))
     if is_shortened(id):
@@ -201,7 +205,8 @@ def app_names(id: str) -> tuple[str, ...]:
 def keeps_cut_name(spec: RunSpec) -> bool:
     """Return whether an app or a pod with a long id also keeps the truncated name that it got before mesosctl 0.4.
 
-    Those releases simply cut a long name off, and added no hash.
+    Releases before 0.4 simply truncated a long name, and added no hash. A definition that was first stored by a later
+    release has the flag `hashedName`, and a definition that has not been stored yet has no `version`.
     """
     is_stored = bool(spec.version)
     return is_shortened(spec.id) and is_stored and not (spec.versionInfo and spec.versionInfo.hashedName)
@@ -240,7 +245,7 @@ def _list_valid_vips(spec: RunSpec) -> list[VipLabel]:
 def uses_names(spec: RunSpec) -> bool:
     """Return whether an app or a pod depends on the cluster's DNS names.
 
-    It does if it has a VIP, or if it mentions one of those names, for example in its command or environment.
+    That is the case if it has a VIP, or if it mentions such a DNS name, for example in its command or environment.
     """
     vips = _list_valid_vips(spec)
     fields = msgspec.to_builtins(spec)
@@ -263,7 +268,7 @@ def vip_faults(spec: RunSpec) -> Iterator[VipFault]:
 
 
 def _parse_vip_labels(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
-    """Yield a `VipLabel` or a `VipFault` for each label of a port whose key begins with `VIP`."""
+    """Yield a `VipLabel` or a `VipFault` for each port label whose key begins with `VIP`."""
     for index, port in enumerate(ports_of(spec)):
         for key in sorted(key for key in port.labels if key.upper().startswith("VIP")):
             path, _, number = port.labels[key].strip().lower().rpartition(":")
@@ -283,8 +288,9 @@ def _parse_vip_labels(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
 def find_foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool]) -> Iterator[VipLabel]:
     """Yield the VIPs that a change adds although their paths are outside the groups that the user may change.
 
-    `is_own` says whether the user may change a path. The app's own id without slashes is always allowed: for the app
-    `/shop/db`, `shopdb` is only another way to write `/shop/db`.
+    `is_own(path)` says whether the user may change that path. A VIP that is named after the app itself is always
+    allowed. For example, the app `/shop/db` may write its VIP as `shopdb`, because that gives the same name as
+    `/shop/db`.
     """
     old_names = {vip.name for vip in _list_valid_vips(old)} if old else set()
     for vip in _list_valid_vips(new):
@@ -311,12 +317,13 @@ def collect_name_claims(spec: RunSpec) -> set[NameClaim]:
 def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     """Decide who gets each name that several apps claim, and return the losers as {app id: {name: id of the winner}}.
 
-    Marathon refuses new conflicts, so these date from before the cluster had DNS names. The result depends only on the
-    definitions, so a name does not move when an app gets a new version or Marathon gets a new leader.
+    Marathon refuses a change that causes a conflict. So conflicts exist only among apps that were created before the
+    cluster had DNS names. The result depends only on the definitions, so a name does not move when an app gets a new
+    version or Marathon gets a new leader.
 
-    A VIP whose path is inside the app's own top group wins over one whose path is outside. After that the deeper id
-    wins, so `/shop/web` gets `web-shop` before `/web-shop` does. No app gets a name that a task in another top group
-    could have.
+    There are three rules. First, no app gets a name that a task of an app in another top group could have. Second, an
+    app that claims a VIP inside its own top group wins over an app from outside that group. Third, the app with the
+    deeper id wins, so `web-shop` goes to `/shop/web` and not to `/web-shop`.
     """
     all_specs = list(specs)
     task_owners = _index_by_task_prefix(all_specs)
@@ -340,10 +347,12 @@ def find_lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
 def find_taken_names(
     changed: Iterable[tuple[RunSpec | None, RunSpec]], specs: Iterable[RunSpec], is_own: Callable[[str], bool]
 ) -> Iterator[tuple[str, str, str]]:
-    """Yield (app id, name, id of the holder) for each name that a change claims although another of `specs` has it.
+    """Yield (app id, name, id of the holder) for each name that a change claims although another app has the name.
 
-    `changed` has the old and the new definition of each app. `is_own` says whether the user may change the app with a
-    given id. Two apps can share a VIP only if the user may change both.
+    `changed` has the old and the new definition of each changed app, and `specs` has all apps and pods after the
+    change.
+
+    Two apps can share a VIP only if the user may change both. `is_own(id)` says whether the user may change an app.
     """
     new_claims: list[NameClaim] = []
     for old, new in changed:
@@ -354,9 +363,9 @@ def find_taken_names(
         return
 
     all_specs = list(specs)
-    # For each name, the first app with each sharing key.
+    # Maps each name to its sharing keys, and each sharing key to the first app that claims the name with that key.
     holders: dict[str, dict[tuple[str, ...], str]] = {}
-    # For each name, the first app that has it and that the user may not change.
+    # Maps each name to the first app that claims it, among the apps that the user may not change.
     other_users_holders: dict[str, str] = {}
     for claim in (claim for spec in all_specs for claim in sorted(collect_name_claims(spec))):
         holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
@@ -365,8 +374,8 @@ def find_taken_names(
 
     task_owners = _index_by_task_prefix(all_specs)
     for new_claim in new_claims:
-        # Three kinds of app can stand in the way: one that cannot share the name with this app, one that the user may
-        # not change, and one whose task could have that name. The first that is found is reported.
+        # Another app is in the way if it has the name with a different sharing key, if it has the name and the user may
+        # not change that app, or if its task could have the name. The first such app is reported.
         rivals = (app for sharing, app in holders.get(new_claim.name, {}).items() if sharing != new_claim.sharing)
         candidates = chain(rivals, (other_users_holders.get(new_claim.name), _find_task_owner(new_claim, task_owners)))
         if holder := next((app for app in candidates if app and app != new_claim.app), None):
@@ -374,14 +383,14 @@ def find_taken_names(
 
 
 def _index_by_task_prefix(specs: Iterable[RunSpec]) -> dict[str, str]:
-    """Return the ids of apps and pods, by the prefix with which the DNS names of their tasks begin."""
+    """Return the id of each app and pod, keyed by the prefix that the DNS names of its tasks begin with."""
     return {make_dns_label(_reverse_id(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
 
 
 def _find_task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
-    """Return the id of an app in another top group whose task could have the claimed name, or None.
+    """If the claimed name looks like the name of a task of an app in another top group, return that app's id.
 
-    `owners` is the result of `_index_by_task_prefix`.
+    Otherwise return None. `owners` is the result of `_index_by_task_prefix`.
     """
     match = _TASK_NAME.fullmatch(claim.name.removesuffix(f".{DOMAIN}"))
     if not match:

@@ -1,7 +1,8 @@
 """The problems that the names service of a host can report.
 
-The names service provides the cluster's DNS names and VIPs (load-balanced addresses of apps), with unbound and HAProxy.
-It writes its problems to its `status.json`, each with a code and a message. mesosctl's commands read that file.
+The "names service" provides the cluster's DNS names and VIPs (load-balanced addresses of apps). It runs the DNS
+resolver unbound and HAProxy. The service writes its problems to the file `status.json`, each with a code and a message.
+mesosctl's commands read that file.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from typing import Any, NamedTuple
 PROBE_NAME = "probe.l4lb.thisdcos.directory"
 """A VIP that HAProxy answers itself, so that VIPs can be tested without an app.
 
-It exists whenever the cluster has any other VIP.
+This VIP exists whenever the cluster has at least one real VIP.
 """
 
 
@@ -21,7 +22,7 @@ class NamesTrouble(StrEnum):
     """The code of a problem in `status.json`."""
 
     ROUTE = "route"
-    """The routes to the resolver and the VIPs cannot be restored."""
+    """The host has lost its network routes to the resolver and the VIPs, and the routes cannot be restored."""
     RESOLVER = "resolver"
     """The DNS resolver does not answer."""
     VIPS = "vips"
@@ -35,7 +36,7 @@ class NamesTrouble(StrEnum):
     RESOLV_CONF = "resolv-conf"
     """The configured resolv.conf does not exist."""
     SYSTEMD_RESOLVED = "systemd-resolved"
-    """systemd-resolved is running, but our domains cannot be registered with it."""
+    """systemd-resolved is running, but the cluster's DNS domains cannot be registered with it."""
     UPDATE = "update"
     """HAProxy or unbound could not be given the current names."""
     FILES = "files"
@@ -43,13 +44,13 @@ class NamesTrouble(StrEnum):
     DISK = "disk"
     """The service cannot write to its work directory."""
     MARATHON = "marathon"
-    """The service gets no current names from Marathon, and serves the last ones that it got."""
+    """The service gets no current names from Marathon, and keeps serving the names that it got last."""
     UNRESOLVED_HOST = "unresolved-host"
     """The name of a host cannot be resolved."""
     TASKS = "tasks"
     """HAProxy cannot connect to healthy tasks of a VIP."""
     UNSPECIFIED = "unspecified"
-    """The problem was reported by a release before 0.4, which had no codes."""
+    """The problem was reported by a release of mesosctl before 0.4, which had no codes."""
 
 
 class NamesFinding(NamedTuple):

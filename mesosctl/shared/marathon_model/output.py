@@ -69,7 +69,7 @@ def group_json(group: Group) -> Json:
 def _encode_value(value: object) -> object:
     """Return the JSON form of any value in a definition.
 
-    A constraint becomes a list. A few structs lose fields that are redundant, or that are only for Marathon's own use.
+    A constraint becomes a list. Redundant and internal fields are removed from a few structs.
     """
     kind = type(value)
     if kind in _PLAIN:
@@ -86,7 +86,7 @@ def _encode_value(value: object) -> object:
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
             del fields["portIndex"]
         elif isinstance(value, AppVersionInfo):
-            # These flags are Marathon's own. Only `neverRoot` is shown, and only if it is set.
+            # These three flags are internal. Only `neverRoot` is shown, and only if it is set.
             del fields["hashedName"], fields["statesStrategy"]
             if not value.neverRoot:
                 del fields["neverRoot"]
@@ -100,7 +100,7 @@ def _encode_value(value: object) -> object:
 
 
 def _encode_struct(struct: msgspec.Struct) -> Json:
-    """Return the fields of a struct as JSON, without those that are None or that may be left out when empty."""
+    """Return the fields of a struct as JSON. Fields that are None are left out, and so are most empty fields."""
     omittable = _find_omittable_fields(type(struct))
     fields = {}
     for name, value in zip(struct.__struct_fields__, msgspec.structs.astuple(struct), strict=True):
@@ -113,8 +113,8 @@ def _encode_struct(struct: msgspec.Struct) -> Json:
 def _find_omittable_fields(kind: type[msgspec.Struct]) -> frozenset[str]:
     """Return the names of the fields of a struct type that may be left out if they are empty.
 
-    Only a field whose default is empty qualifies. If any other were left out, it would get its non-empty default when a
-    client sends the definition back, and that change would restart the tasks.
+    Only a field whose default is empty qualifies. The reason is that clients send definitions back, and a missing field
+    then gets its default. If that default were not empty, the definition would change, and its tasks would restart.
     """
     defaults = {
         field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()

@@ -1,9 +1,9 @@
 """The definition of a Marathon pod, as it is stored, with all defaults filled in.
 
 A pod is a set of containers that run together on one agent, and share networks and volumes. `Pod` is the top-level
-struct, and the others are its parts. As for apps (see `app.py`), fields have their JSON names from Marathon 1.5, ids
-are absolute, and memory and disk are in megabytes. Two differences from apps come from Marathon's API: constraints are
-objects here, and a health check gives the name of the endpoint that it checks.
+struct, and the other structs are its parts. As for apps (see `app.py`), fields have their JSON names from Marathon 1.5,
+ids are absolute, and memory and disk are in megabytes. Marathon's API writes two things differently for pods than for
+apps. A constraint is an object instead of an array, and a health check refers to its port by the endpoint's name.
 
 Source: Marathon's RAML, docs/rest-api/public/api/v2/types/{pod,podContainer,network,resources,volumes}.raml.
 """
@@ -61,7 +61,7 @@ class ContainerResources(msgspec.Struct, frozen=True):
 
 
 class ExecutorResources(msgspec.Struct, frozen=True):
-    """The resources that each instance needs for its executor, in addition to those of its containers."""
+    """The resources that each instance needs for its executor, in addition to the resources of its containers."""
 
     cpus: float = 0.1
     mem: float = 32.0
@@ -154,7 +154,8 @@ class PodContainer(msgspec.Struct, frozen=True):
 class PodVolume(msgspec.Struct, frozen=True):
     """A volume that the containers can share.
 
-    It is a path on the host, a secret or a persistent volume. If none of these is set, it is deleted with the instance.
+    It is a path on the host (`host`), a `secret`, or a `persistent` volume. If none of these fields is set, the volume
+    is temporary, and is deleted together with the instance.
     """
 
     name: str
@@ -280,7 +281,7 @@ class Pod(msgspec.Struct, frozen=True):
 
     @property
     def healthChecks(self) -> tuple[AppHealthCheck, ...]:
-        """Always empty, because the agents run the health checks of a pod's containers."""
+        """Always empty. A pod's health checks belong to its containers, and the agents run them, not Marathon."""
         return ()
 
     @property

@@ -1,8 +1,10 @@
 """Checks a change to apps, pods, groups and jobs on the client, for Marathons that offer no dry run.
 
-Apache's Marathon and our releases before 0.4 lack the dry run `POST /v2/verdict`. The result is a `Verdict`, as from
-that route: the reasons to refuse the change, its probable mistakes, and what it would do. A `ChangeReview` collects
-these. Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
+mesosctl's own Marathon has had the dry run `POST /v2/verdict` since release 0.4. Earlier releases and the original
+Marathon lack it. This module computes the same kind of answer, a `Verdict`, which has three parts: the reasons to
+refuse the change, its probable mistakes, and what it would do. A `ChangeReview` collects these parts.
+
+Without the server, the preview cannot take the user's rights, secrets or running deployments into account.
 """
 
 from __future__ import annotations
@@ -35,7 +37,7 @@ from mesosctl.shared.marathon_model.service_ports import keep_service_ports
 from mesosctl.shared.marathon_model.validation import validate_group
 
 _LENIENT = Setup(network_name="default", features=("gpu_resources",), apache_mesos=True, secrets=True)
-"""The settings that are assumed for Apache's Marathon. They allow as much as possible."""
+"""The settings that are assumed for the original Marathon. They allow as much as possible."""
 _NO_SERVICES = ClusterServices()
 
 
@@ -45,11 +47,14 @@ def preview_change(
     setup: Setup | None = None,
     services: ClusterServices = _NO_SERVICES,
 ) -> Verdict:
-    """Apply a change to a copy of Marathon's apps and pods, and return the verdict on it.
+    """Apply a change to a copy of Marathon's apps and pods, and return the verdict on the change.
 
-    `stored` is the JSON of the current apps and pods, as Marathon shows them. `setup` has Marathon's settings. It is
-    None for Apache's Marathon, whose rules differ from ours. In that case nothing is refused, and a definition that our
-    model does not accept is only checked for unknown fields.
+    `stored` is the JSON of the current apps and pods, as Marathon shows them. `services` says whether the cluster has
+    an ingress (a load balancer) and DNS names.
+
+    `setup` has the settings of mesosctl's own Marathon, or is None for the original Marathon. The original has
+    different rules, so nothing is refused without `setup`. If a definition breaks our rules in that case, the verdict
+    only mentions its unknown fields.
     """
     review = ChangeReview(services)
     original = put_all(Group(), _parse_stored_specs(stored))
@@ -57,7 +62,8 @@ def preview_change(
 
     for edits in split_into_requests(change):
         draft = TreeDraft(current, setup or _LENIENT)
-        # `stored` has no empty groups, so the removal of an unknown id may be valid. Skip it instead of refusing it.
+        # The tree lacks Marathon's empty groups, because it was built from apps and pods only. So an unknown id may be
+        # a real group. Skip the removal of such an id instead of refusing it.
         review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(current, edit.id)))
         edited = _with_kept_ports(current, draft.tree)
         if setup and (violations := list(_validate_tree(current, edited, setup, services))):
@@ -96,7 +102,7 @@ def _parse_stored_specs(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
 
 
 def _with_kept_ports(old: Group, new: Group) -> Group:
-    """Return the new tree, in which changed apps keep their old service ports where they ask for any port (0)."""
+    """Return the new tree. If a changed app asks for any service port (0), it keeps the port that it had before."""
     kept: list[App] = []
     for before, after in find_touched_specs(old, new).values():
         if isinstance(before, App) and isinstance(after, App):
@@ -112,6 +118,6 @@ def _validate_tree(old: Group, new: Group, setup: Setup, services: ClusterServic
         yield from find_dns_conflicts(old, new, is_own=lambda _: True)
     yield from validate_group(new, old)
     for _, spec in find_touched_specs(old, new).values():
-        # A resident app or pod has persistent volumes, for which Marathon must be able to reserve resources.
+        # A "resident" app or pod has persistent volumes, so Marathon must be able to reserve resources for it.
         if spec and spec.resident and not setup.reserves:
             yield make_reservation_violation(spec)
