@@ -129,22 +129,22 @@ def _check_schedule_rules(schedule: JobSchedule, path: str) -> Iterator[Violatio
     yield from range_violations(schedule, {"startingDeadlineSeconds": 1}, path)
 
 
-def _find_unknown_fields(raw: object, known: object, path: str) -> Iterator[Violation]:
+def _find_unknown_fields(raw: object, parsed: object, path: str) -> Iterator[Violation]:
     """Yield a violation for each field of the client's JSON that parsing has dropped, because the field is unknown.
 
     `raw` is what the client sent, and `parsed` is the parsed struct, converted back to JSON. Both are at `path` in the
     definition. A dropped field is not reported if it is null, read-only, or a comment (a name such as `_note`).
     """
-    if isinstance(raw, list) and isinstance(known, list | tuple):
-        for index, (item, known_item) in enumerate(zip(raw, known, strict=True)):
-            yield from _find_unknown_fields(item, known_item, f"{path}({index})")
-    elif isinstance(raw, dict) and isinstance(known, dict):
+    if isinstance(raw, list) and isinstance(parsed, list | tuple):
+        for index, (item, parsed_item) in enumerate(zip(raw, parsed, strict=True)):
+            yield from _find_unknown_fields(item, parsed_item, f"{path}({index})")
+    elif isinstance(raw, dict) and isinstance(parsed, dict):
         for name, value in raw.items():
             field_path = f"{path}/{name}"
-            if name in known:
-                yield from _find_unknown_fields(value, known[name], field_path)
+            if name in parsed:
+                yield from _find_unknown_fields(value, parsed[name], field_path)
             elif field_path in _UNSUPPORTED_FIELDS:
                 if value:
                     yield Violation(field_path, _UNSUPPORTED_FIELDS[field_path])
             elif value is not None and not name.startswith(COMMENT_PREFIXES) and not _READ_ONLY.fullmatch(field_path):
-                yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, suggest_job_field(name, known))
+                yield Violation(field_path, "is not a known field", Code.UNKNOWN_FIELD, suggest_job_field(name, parsed))

@@ -70,19 +70,19 @@ class _Enumerations:
     if a form contained itself, but no form does.
     """
 
-    def __init__(self, *kinds: msgspec.inspect.Type) -> None:
+    def __init__(self, *value_types: msgspec.inspect.Type) -> None:
         self._words: dict[str, str] = {}
         """The values that are accepted at this level, by their lower-case spelling."""
         self._fields: dict[str, _Enumerations] = {}
         self._items: _Enumerations | None = None
-        for kind in kinds:
-            if isinstance(kind, msgspec.inspect.LiteralType):
-                self._words |= {str(value).lower(): str(value) for value in kind.values}
-            elif isinstance(kind, msgspec.inspect.StructType):
-                by_field = ((field.encode_name, _collect_enumerations(field.type)) for field in kind.fields)
+        for value_type in value_types:
+            if isinstance(value_type, msgspec.inspect.LiteralType):
+                self._words |= {str(value).lower(): str(value) for value in value_type.values}
+            elif isinstance(value_type, msgspec.inspect.StructType):
+                by_field = ((field.encode_name, _collect_enumerations(field.type)) for field in value_type.fields)
                 self._fields |= {name: enumerations for name, enumerations in by_field if enumerations}
-            elif isinstance(kind, msgspec.inspect.VarTupleType):
-                self._items = _collect_enumerations(kind.item_type) or None
+            elif isinstance(value_type, msgspec.inspect.VarTupleType):
+                self._items = _collect_enumerations(value_type.item_type) or None
 
     def __bool__(self) -> bool:
         return bool(self._words or self._fields or self._items)
@@ -102,9 +102,9 @@ class _Enumerations:
         return value
 
 
-def _collect_enumerations(kind: msgspec.inspect.Type) -> _Enumerations:
+def _collect_enumerations(value_type: msgspec.inspect.Type) -> _Enumerations:
     """Return the enumerated values of a type, or of all its members if it is a union."""
-    return _Enumerations(*(kind.types if isinstance(kind, msgspec.inspect.UnionType) else (kind,)))
+    return _Enumerations(*(value_type.types if isinstance(value_type, msgspec.inspect.UnionType) else (value_type,)))
 
 
 @cache

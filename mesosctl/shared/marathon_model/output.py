@@ -71,8 +71,8 @@ def _encode_value(value: object) -> object:
 
     A constraint becomes a list. Redundant and internal fields are removed from a few structs.
     """
-    kind = type(value)
-    if kind in _PLAIN:
+    value_type = type(value)
+    if value_type in _PLAIN:
         return value
     if isinstance(value, float):
         return int(value) if value.is_integer() else value
@@ -96,7 +96,7 @@ def _encode_value(value: object) -> object:
         return [_encode_value(item) for item in value]
     if isinstance(value, dict):
         return {key: _encode_value(item) for key, item in value.items()}
-    raise TypeError(kind)
+    raise TypeError(value_type)
 
 
 def _encode_struct(struct: msgspec.Struct) -> Json:
@@ -110,7 +110,7 @@ def _encode_struct(struct: msgspec.Struct) -> Json:
 
 
 @cache
-def _find_omittable_fields(kind: type[msgspec.Struct]) -> frozenset[str]:
+def _find_omittable_fields(struct_type: type[msgspec.Struct]) -> frozenset[str]:
     """Return the names of the fields of a struct type that may be left out if they are empty.
 
     Only a field whose default is empty qualifies. The reason is that clients send definitions back, and a missing field
@@ -118,7 +118,7 @@ def _find_omittable_fields(kind: type[msgspec.Struct]) -> frozenset[str]:
     """
     defaults = {
         field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
-        for field in msgspec.structs.fields(kind)
+        for field in msgspec.structs.fields(struct_type)
     }
     empty_by_default = frozenset(name for name, default in defaults.items() if default in _EMPTY)
-    return empty_by_default - _ALWAYS_WRITTEN.get(kind, frozenset())
+    return empty_by_default - _ALWAYS_WRITTEN.get(struct_type, frozenset())
