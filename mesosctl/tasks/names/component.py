@@ -1,12 +1,12 @@
-"""Service discovery ("names") as a component that mesosctl manages: its status, and what to remove on a reset.
+"""Describes service discovery ("names") to the rest of mesosctl: how to get its status, and what `reset` removes.
 
 On each agent's host, the service `mesos-names` (the *resolver*) serves the DNS names and virtual IP addresses (VIPs) of
-Marathon's apps. It reports *troubles*, which are faults of the resolver or its host, and *problems*, which are mistakes
-in single apps.
+Marathon's apps. Its status report has two kinds of errors. A *trouble* is a fault of the resolver or its host, such as
+a firewall that blocks DNS. A *problem* is a mistake in a single app, such as a wrong label.
 
-`COMPONENT`, at the end of the file, is what the rest of mesosctl uses. `mesosctl status` and `doctor` work in three
-steps. `ask` returns the shell commands that query one host. `read` parses their output into a `ResolverState`. `judge`
-combines the states of all hosts into `Resolvers`.
+`COMPONENT`, at the end of the file, is the description that mesosctl's commands read. `mesosctl status` and `doctor`
+work in three steps. `build_status_script` returns the shell commands that query one host. `parse_status` parses their
+output into a `ResolverState`. `judge_resolvers` combines the states of all hosts into a `ResolversHealth`.
 """
 
 from __future__ import annotations
@@ -49,21 +49,24 @@ class ResolverFinding:
     """One trouble that a resolver reports."""
 
     code: str
-    """A `NamesTrouble`."""
+    """The kind of trouble, a value of the enum `NamesTrouble`."""
     message: str
 
 
 @frozen(kw_only=True)
 class ResolverState:
-    """The state of the resolver on one host, as it reports it."""
+    """What the resolver on one host reports about itself."""
 
     resolving: bool
     """Whether the resolver answers DNS queries."""
     apps: int = 0
-    """The number of apps that have tasks. `vips` is the number of VIPs."""
+    """The number of apps that have tasks."""
     vips: int = 0
     trouble: str = ""
-    """Why some tasks cannot use the resolver, or why its names may be out of date. It is "" if all is well."""
+    """The message of the most serious trouble, or "" if all is well.
+
+    It says why some tasks cannot use the resolver, or why the resolver's answers may be out of date.
+    """
     trouble_code: str = ""
     """The `NamesTrouble` of the most serious trouble, or "" if there is none."""
     findings: tuple[ResolverFinding, ...] = ()
@@ -102,12 +105,13 @@ class Resolvers:
 
     @property
     def only_lacks_marathon(self) -> bool:
-        """Whether all resolvers answer, and their trouble may just be that they cannot reach Marathon."""
+        """Whether all resolvers answer, and their only trouble may be that they cannot reach Marathon."""
         return not self.missing and may_lack_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the summary that `mesosctl status` prints. `unasked`, the hosts that did not respond, is not used
-        here.
+        """Return the summary that `mesosctl status` prints.
+
+        Every component gets `unasked`, the hosts that could not be queried. This component does not need it.
         """
         if not self.resolving:
             return Description("not resolving", level="bad", missing=self.missing)
@@ -125,13 +129,14 @@ class Resolvers:
 def ask(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query.
 
-    The shell function `tell` prints a value under a key, here `names`. The surrounding script defines it.
+    The command becomes part of a larger script. That script defines `tell KEY VALUE`, which prints a value for
+    `parse_status`.
     """
     return f'! {service.build_dns_check(cluster)} || tell names "$({service.PRINT_STATUS})"\n'
 
 
 def read(answer: PrintedValues) -> ResolverState:
-    """Parse the output of the command from `ask`. Without a valid report, the resolver counts as not resolving."""
+    """Parse the output of `build_status_script`'s command. Without a valid report, the resolver counts as down."""
     try:
         report = json.loads(answer.first("names"))
     except ValueError:
@@ -149,16 +154,17 @@ def read(answer: PrintedValues) -> ResolverState:
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
-    """Combine the states of all resolvers. Return None if there are none, or if not all hosts were queried."""
+    """Combine the states of all resolvers. Return None if the cluster has no resolver, or if not all were queried."""
     statuses = select_role_statuses(cluster, Role.NAMES, hosts)
     if not statuses:
         return None
 
+    # `standings` maps each of a host's roles to what the role's service has reported, here a `ResolverState`.
     states = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
     working = {name: state for name, state in states.items() if isinstance(state, ResolverState) and state.resolving}
 
-    # Only one trouble is shown. Prefer a trouble that is specific to its host, because while Marathon is down, all
-    # hosts report that they cannot reach it. `min` does so, since False sorts before True.
+    # Only one host's trouble is shown. While Marathon is down, all hosts report that they cannot reach Marathon, so any
+    # other trouble is more informative. `min` picks a host with another trouble first, since False sorts before True.
     troubled = [name for name, state in working.items() if state.trouble]
     shown_host = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
 
@@ -174,15 +180,16 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
 
 
 def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> bool:
-    """Return whether the resolvers are unhealthy only because Marathon is, so that `doctor` need not report them.
+    """Return whether the resolvers are unhealthy only because Marathon is unhealthy.
 
-    `healths` has the health of each component of the cluster, by name.
+    `doctor` then reports only Marathon. `healths` has the health of each component of the cluster, by name.
     """
     marathon_health = healths.get("marathon")
     return marathon_health is not None and not marathon_health.healthy and resolvers.only_lacks_marathon
 
 
 def _describe_rollback_loss(cluster: Cluster) -> str:
+    """Return the warning for a rollback to a version of mesosctl that has no service discovery."""
     return (
         "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from the "
         "inventory"
@@ -190,7 +197,9 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return what `mesosctl reset` has to remove as well, if mesosctl has ever set up the resolver on this host."""
+    """Return the files and settings that `mesosctl reset` removes after the service, if the host ever had a
+    resolver.
+    """
     # `ownership.paths` are the paths that mesosctl has created or changed on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []

@@ -1,12 +1,14 @@
 """Installs the service `mesos-names`, which serves the DNS names and virtual IP addresses (VIPs) of apps.
 
-The service runs on each agent's host. Its main process, the *controller*, is a program of mesosctl that follows
-Marathon's apps and drives two other programs: unbound as the DNS resolver, and HAProxy for the VIPs. The VIPs live in a
-network namespace, which network.sh creates and connects to the host. The Mesos agent finds the controller's files by
-itself, so turning this feature on restarts nothing.
+The service runs on each agent's host. Its main process, the *controller*, is a program of mesosctl. The controller
+watches Marathon's apps and configures two other programs: unbound as the DNS resolver, and HAProxy for the VIPs. The
+VIPs live in a network namespace, which network.sh creates and connects to the host.
 
-The functions here do not touch a host. They return resources, which describe its desired state, and shell commands.
-`Facts` is what a host has reported about itself.
+The controller also writes the resolv.conf for tasks. The Mesos agent notices that file without any flag, so turning
+this feature on does not restart the agent.
+
+The functions here do not touch a host. They return shell commands, and resources that describe the host's desired
+state. `Facts` is what a host has reported about itself.
 """
 
 from __future__ import annotations
@@ -61,9 +63,11 @@ PRINT_STATUS = f"""for _ in 1 2 3 4 5 6 7 8; do
 done; printf %s "$_report\""""
 """Shell commands that print the controller's status file.
 
-If the controller reports that it cannot reach Marathon, the commands wait up to 4 seconds for that to change. Marathon
-may just have come back, and the controller may not have retried yet. An older controller reports no `trouble_code`, so
-the commands then wait whatever the trouble is.
+If the file reports that Marathon cannot be reached, the commands wait up to 4 seconds for that to change. Marathon may
+just have come back, and the controller may not have retried yet.
+
+The controller of an older release writes only the message `trouble`, and no `trouble_code`. The commands cannot tell
+the cause then, so they wait if there is any message.
 """
 APPARMOR = Block(
     path="/etc/apparmor.d/local/usr.sbin.unbound",
@@ -75,9 +79,9 @@ _REMOVE_NETWORK = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(
     name=f"network of {SERVICE}", check=":", apply=":", revert=_REMOVE_NETWORK, revert_if=f"[ -d {RUN_DIR} ]"
 )
-"""A resource whose revert removes the network, for `mesosctl reset`.
+"""A resource that lets `mesosctl reset` remove the network namespace and its link, by running `revert`.
 
-Applying it does nothing, because the systemd unit creates the network.
+`check` and `apply` do nothing, because the systemd unit creates the network.
 """
 PORT_ADVICE = (
     "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
@@ -111,7 +115,10 @@ class NamesNetwork(NamedTuple):
 
 @functools.cache
 def split_network(settings: Names) -> NamesNetwork:
-    """Split `names.network`: its lower half has the two addresses of the link, and its upper half the VIPs."""
+    """Return the addresses that are carved out of the inventory's `names.network`.
+
+    The lower half of that network provides the two addresses of the link. The upper half is for the VIPs.
+    """
     lower, upper = IPv4Network(settings.network).subnets()
     return NamesNetwork(str(lower[1]), str(lower[2]), str(upper))
 
@@ -148,7 +155,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _remove_service(facts: Facts) -> list[Resource]:
-    """Return the resources that remove the service, its network and its files."""
+    """Return the resources that remove the service, its network, its AppArmor rules and its files."""
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
         Command(name=f"no network of {SERVICE}", check=f"[ ! -d {RUN_DIR} ]", apply=_REMOVE_NETWORK),
@@ -206,10 +213,11 @@ def _format_settings(cluster: Cluster) -> str:
 def _marathon_login(cluster: Cluster) -> str:
     """Return USER:PASSWORD with which the controller reads from Marathon, or "" if Marathon has no account for it.
 
-    The account is never Marathon's administrator. An inventory that would leave no other choice is rejected.
+    The controller never gets the password of Marathon's administrator. If Marathon requires a password but cannot have
+    this separate account, mesosctl rejects the inventory.
     """
-    # The vault holds the generated secrets of a secured cluster. Marathon has the account only if it has a file of
-    # accounts (its flag `--logins`).
+    # `cluster.vault` holds the generated secrets of a secured cluster. Marathon has the account `NAMES` only if it has
+    # a file of accounts (its flag `--logins`).
     if not (cluster.vault and logins.flags(cluster, Role.MARATHON)):
         return ""
     password_in_use = cluster.vault.derive_passwords(NAMES)[0]
@@ -242,11 +250,12 @@ def describe_port_conflict(cluster: Cluster, facts: Facts) -> str:
 
 
 def describe_network_conflict(cluster: Cluster, facts: Facts) -> str:
-    """Return a message if `names.network` would hide one of the host's routes, and otherwise ""."""
+    """Return a message if the route to `names.network` would override one of the host's routes, and otherwise ""."""
     network = IPv4Network(cluster.names.network)
     for route in facts.network.routes:
-        # Overlapping a wider route through a gateway, such as the default route, does no harm. `direct` means that the
-        # route has no gateway.
+        # An overlap is harmless if the existing route is wider and goes through a gateway, as the default route does.
+        # `direct` means that a route has no gateway. The service's own route, on the device `SERVICE`, is no conflict
+        # either.
         is_hidden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
         if is_hidden and route.device != SERVICE:
             return f"names.network {network} overlaps {route.network} on {route.device}"

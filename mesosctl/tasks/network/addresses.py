@@ -1,24 +1,27 @@
 """Decides at which address the other hosts reach each host. Flags, certificates, checks and clients all use the answer.
 
-The inventory lists a host by its *entry*: whatever one types after `ssh`. An entry that is one of the host's own IP
-addresses is used as it is. For a name, an alias or a public address, the first of these rules that applies decides:
+The inventory lists a host by its *entry*, which is whatever one types after `ssh`. If the entry is one of the host's
+own IP addresses, it is used as it is. But the entry may also be a DNS name, an SSH alias or a public address. Then the
+first of these rules that gives an address decides:
 
-1. The `address` in the inventory's `host_settings`. Its kind is `GIVEN`.
-2. The address to which the other hosts resolve the entry, if the host has it. This lets a host follow its DNS name.
-3. The address that the host already has in the cluster.
+1. The address that the inventory sets in `host_settings`.
+2. The address to which the other hosts resolve the entry, provided that the host really has this address.
+3. The address that the host already uses in the cluster.
 4. The host's only address that the other hosts can reach.
 
-If several addresses remain, the host keeps its entry, and `safety_checks.network` refuses to install it.
+If no rule gives an address, the host keeps its entry, and `safety_checks.network` refuses to install the host.
 
-Words used here:
+The answer for one host is a `ClusterAddress`, which is stored as `host.place`. Its `kind` is one of these:
 
-- A *place* is the answer for one host, a `ClusterAddress`. `host.place` is the answer so far, and `host.ip` is its IP
-  address. Without a place, `host.ip` is the entry. `cluster.origins.learned.places` holds the places of all hosts.
-- A place is of the kind `RESOLVED` if DNS gives the address to the other hosts, and `FOUND` if it does not. The kind
-  `NAME` means that an earlier release has configured the host's services with its name, which they keep.
-- *Facts* are what a host has reported over SSH, such as its interfaces and how it resolves the other entries. A host
-  that could not be reached has no facts.
-- `own_addresses(facts)` are the addresses with which a host was installed, as opposed to those on its interfaces.
+    GIVEN      the inventory sets the address
+    RESOLVED   the other hosts get the address from DNS, so the host can follow a change of its DNS name
+    FOUND      mesosctl has found the address, and writes it into the other hosts' /etc/hosts
+    NAME       an earlier release of mesosctl has configured the services with the host's name, and they keep it
+
+`host.ip` is the IP address in `host.place`, or the entry if `host.place` is None.
+
+The decisions are based on *facts*: what each host has reported over SSH, such as its interfaces and how it resolves
+the other entries. A host that could not be reached has no facts.
 """
 
 from __future__ import annotations
@@ -40,12 +43,14 @@ from mesosctl.tasks.identity import own_addresses
 
 
 def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with the address of each host. A host without facts keeps the one that is known.
+    """Return the cluster with the address of each host. A host without facts keeps its previously known address.
 
-    One host's address can decide another's. If a host has two network cards, the right one is on the network that the
-    other hosts use, and that may only be known after the first pass. So passes are repeated until one changes nothing.
+    One host's address can depend on another host's address. For example, a host with two network cards must use the
+    card on the network of the other hosts, and that network may only be known after the first pass. So the passes over
+    the hosts are repeated until a pass changes nothing.
     """
-    # Remembering every result, and not only the last one, ends the loop even if contradictory facts lead in a circle.
+    # `origins.learned.places` holds the addresses of all hosts. Contradictory facts could make the passes go in a
+    # circle. So the loop ends as soon as any earlier result comes back, and not only the last result.
     seen = set()
     while cluster.origins.learned.places not in seen:
         seen.add(cluster.origins.learned.places)
@@ -54,10 +59,11 @@ def resolve_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def forget_addresses_of_former_members(cluster: Cluster) -> Cluster:
-    """Return the cluster without the addresses of hosts that neither the inventory nor the cluster record lists.
+    """Return the cluster without the addresses of hosts that have left it.
 
-    The record is what the servers remember about their cluster. A host that was only deleted from the inventory is
-    still in it, and keeps its address, because `remove` and `replace` need that.
+    A host has left if it is neither in the inventory nor in `cluster.record`, the list of members that is stored on the
+    cluster's servers. A host that was only deleted from the inventory is still in that record. It keeps its address,
+    because `mesosctl remove` and `replace` need the address.
     """
     members = {host.entry for host in cluster.hosts}
     if cluster.record:
@@ -78,12 +84,15 @@ def _resolve_each_host_once(cluster: Cluster, facts: Mapping[str, Facts]) -> Clu
 
 
 def _set_addresses(cluster: Cluster, places: Iterable[ClusterAddress]) -> Cluster:
+    """Return the cluster with these addresses, both in its list of all addresses and in each host's `place`."""
     known = replace(cluster.origins.learned, places=tuple(sorted(places, key=lambda place: place.entry)))
     return cluster if known == cluster.origins.learned else learned.apply_to(cluster, known)
 
 
 class AddressFinder:
-    """Applies the rules above to one host at a time, given the facts of all hosts and their addresses so far."""
+    """Applies the module's four rules to one host at a time, given the facts of all hosts and their addresses so
+    far.
+    """
 
     def __init__(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         self._cluster = cluster
@@ -91,7 +100,7 @@ class AddressFinder:
         self._is_single_host = len(cluster.hosts) == 1
 
     def find_address(self, host: Host) -> ClusterAddress | None:
-        """Return the host's address, or None if its entry is the address or nothing better is known."""
+        """Return the host's address, or None if the host should be reached at its entry."""
         if host.place and host.place.kind is AddressKind.GIVEN:
             return self._note_how_agent_listens(host, host.place)
 
@@ -111,9 +120,10 @@ class AddressFinder:
         return place and self._note_how_agent_listens(host, place)
 
     def list_candidates(self, host: Host) -> list[str]:
-        """Return the addresses at which the other hosts may reach a host that has facts.
+        """Return the addresses at which the other hosts may be able to reach a host. The host must have facts.
 
-        The address at which mesosctl logged in comes first.
+        Addresses on a network with another host of the cluster are preferred, and so are addresses of the cluster's IP
+        version. The address at which mesosctl logged in over SSH comes first.
         """
         network = self._facts[host.name].network
         if not network.interfaces:  # the host lacks the program `ip`
@@ -137,27 +147,28 @@ class AddressFinder:
         may_be_own = (
             not interface_addresses or host.entry in interface_addresses
         )  # a host without the program `ip` reports no addresses
-        # With `ssh.address`, mesosctl logs in at another address, so the entry can only be meant for the other hosts.
+        # If `ssh.address` is set, mesosctl logs in at that other address. The entry can then only be meant for the
+        # other hosts.
         if may_be_own or host.ssh.address:
             return True
 
-        # The host may already be installed with an address that is not on its interfaces, such as a floating IP. The
-        # operator has then made that address work.
+        # `own_addresses` returns the addresses with which the host was installed. Such an address need not be on an
+        # interface: it may be a floating IP, which the operator has made to work.
         is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
         return is_installed_with_it or listens_elsewhere(self._cluster, host)
 
     # Rules 2 to 4
 
     def _resolve_entry(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Return the host's own address to which its entry resolves, if there is one."""
+        """Rule 2: return the address to which the host's entry resolves, if the host has that address."""
         if self._is_single_host and is_loopback(host.entry):
             return ClusterAddress(entry=host.entry, ip="127.0.0.1", kind=AddressKind.RESOLVED)
         if host.place and host.place.kind is AddressKind.FOUND:
             # The other hosts' lookups would only return the line that mesosctl wrote into their /etc/hosts.
             return None
 
-        # Debian resolves a host's own name to 127.0.1.1, so the host's own lookup counts only if no other host has an
-        # answer.
+        # Use the other hosts' lookups of the entry. The host's own lookup is only a fallback, because Debian resolves a
+        # host's own name to 127.0.1.1.
         resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
         interface_addresses = facts.network.addresses
         matches = [
@@ -173,18 +184,20 @@ class AddressFinder:
         return ClusterAddress(entry=host.entry, ip=best, kind=kind)
 
     def _keep_current_address(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Return the address that the host already uses. A new network card or a DNS outage must not move a host."""
+        """Rule 3: return the address that the host already uses, so that a new network card or a DNS outage cannot move
+        it.
+        """
         usable = {ip for ip in facts.network.addresses if not is_loopback(ip)}
-        # Prefer the address that is known so far to those with which the host was installed.
+        # Prefer `host.ip`, the address known so far. Fall back to the addresses with which the host was installed.
         in_use = ({host.ip} & usable) or (own_addresses(facts) & usable)
         if len(in_use) != 1:
             return None
         return ClusterAddress(entry=host.entry, ip=in_use.pop(), kind=self._choose_kind(host, facts))
 
     def _take_only_candidate(self, host: Host, facts: Facts) -> ClusterAddress | None:
-        """Return the host's address if it has only one candidate.
+        """Rule 4: return the host's address if `list_candidates` finds only one address.
 
-        In a cluster of a single host, the address at which mesosctl logged in wins among several candidates.
+        A cluster of a single host may have several candidates. The address at which mesosctl logged in is then used.
         """
         candidates = self.list_candidates(host)
         can_use_login_address = self._is_single_host and facts.network.login_address in candidates
@@ -195,7 +208,7 @@ class AddressFinder:
     def _resolve_through_peers(self, host: Host) -> ClusterAddress | None:
         """Return the address of a host without facts, as the other hosts resolve its entry.
 
-        Once the host is reached, its own facts overrule this.
+        The result is provisional. Once the host can be reached, its own facts decide.
         """
         resolved = self._merge_peer_lookups(host)
         if self._is_named_by_peers(host):
@@ -203,10 +216,11 @@ class AddressFinder:
         return ClusterAddress(entry=host.entry, ip=resolved[0], kind=AddressKind.RESOLVED) if resolved else None
 
     def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
-        """Choose between `RESOLVED` and `FOUND` for an address that not all hosts get from DNS at the moment.
+        """Choose between `RESOLVED` and `FOUND` for an address that some hosts cannot get from DNS at the moment.
 
-        A `FOUND` address is written into /etc/hosts, where it would outlive a change in DNS. So a name that DNS has
-        resolved to this host before stays `RESOLVED`.
+        DNS may only be down. A `FOUND` address is written into /etc/hosts, where it would hide any later change in DNS.
+        So the kind stays `RESOLVED` if it was `RESOLVED` before (`is_in_dns`), and the host still has the address from
+        then.
         """
         had_this_ip = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
         return AddressKind.RESOLVED if had_this_ip and is_in_dns(host) else AddressKind.FOUND
@@ -220,7 +234,8 @@ class AddressFinder:
         if host.has(Role.MASTER) or not self._cluster.mesos.tls:
             return True
 
-        # If all masters have IP addresses, every program verifies certificates by address, and a name would fail.
+        # With TLS, an agent can keep its name only if a master does. If all masters have IP addresses, every program
+        # verifies certificates by IP address, and would reject a host that is reached by name.
         return self._has_master_by_name
 
     @cached_property
@@ -242,7 +257,10 @@ class AddressFinder:
         return {address for facts in self._facts.values() for address in named_hosts.collect_configured_peers(facts)}
 
     def _keep_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
-        """Return the host's name as its address, together with the IP addresses that it resolves to."""
+        """Return an address of the kind `NAME`, with the IP addresses to which the name has been `resolved`.
+
+        If the name does not resolve, return the host's earlier address of that kind, or None.
+        """
         addresses = _sort_without_loopback(resolved)
         if not addresses:  # the name server may be down
             return host.place if host.place and host.place.kind is AddressKind.NAME else None
@@ -276,9 +294,9 @@ class AddressFinder:
 
     @cached_property
     def _usable_interfaces(self) -> Mapping[str, list[Interface]]:
-        """Each host's outward-facing interfaces, by host name.
+        """Each host's interfaces that other machines may be able to reach, by host name.
 
-        An interface is left out if several machines have its address, as they do behind VirtualBox's NAT.
+        An interface is left out if several machines have the same address, as happens behind VirtualBox's NAT.
         """
         # Two entries may lead to the same machine, which must be counted only once.
         machines = {facts.network.machine or name: facts for name, facts in self._facts.items()}
@@ -292,7 +310,8 @@ class AddressFinder:
     def _has_peer(self, host: Host, interface: Interface) -> bool:
         """Return whether another host is on the interface's network.
 
-        Once any other host's address is certain, only certain addresses count. Until then, all possible ones do.
+        If any other host's address is already certain, only the certain addresses are considered. Otherwise every
+        usable interface of the other hosts counts.
         """
         certain = [ip for name, ip in self._certain_addresses.items() if name != host.name]
         possible = (
@@ -303,7 +322,11 @@ class AddressFinder:
 
     @cached_property
     def _certain_addresses(self) -> Mapping[str, str]:
-        """The addresses that are beyond doubt, by host name."""
+        """The addresses that are beyond doubt, by host name.
+
+        An address is certain if the host reports it on an interface. For a host without facts, any known address
+        counts.
+        """
         certain = {}
         for host in self._cluster.hosts:
             facts = self._facts.get(host.name)
@@ -319,7 +342,10 @@ class AddressFinder:
 
 
 def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
-    """Return whether the inventory tells every service of the host where to listen."""
+    """Return whether the inventory tells every service of the host where to listen.
+
+    The services then do not bind to the host's entry, so the entry need not be on one of the host's interfaces.
+    """
     overrides = {
         Role.ZOOKEEPER: cluster.zookeeper.settings.get("quorumListenOnAllIPs") == "true",
         Role.MASTER: "ip" in cluster.mesos.master.flags,

@@ -27,14 +27,17 @@ class Hosts(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the desired block in /etc/hosts. No service needs a restart, because the C library rereads the file."""
     return [Block(path="/etc/hosts", name="hosts", content=_render_block(cluster), reread_by=(ANY_SERVICE,))]
 
 
 def has_line(host: Host) -> bool:
     """Return whether a host gets a line in /etc/hosts.
 
-    It needs an IP address, and a name that is not itself an address. A name that DNS already resolves gets no line. If
-    DNS later pointed the name to a new address, the line would hide that change from the hosts, and from root's ssh.
+    A line needs an IP address, and a name that is not itself an address.
+
+    A name that DNS already resolves gets no line. If DNS later pointed the name to a new address, the line would hide
+    that change from all programs on the hosts, including ssh.
     """
     # `host.entry` is how the inventory lists the host, and is what has been looked up in DNS.
     is_resolved = is_in_dns(host) and host.name == host.entry

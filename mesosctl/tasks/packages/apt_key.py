@@ -55,10 +55,10 @@ echo {note}
 def install_signing_key(
     cluster: Cluster, name: str, *, address: str, path: str, revert: str, renews: bool = False
 ) -> Command:
-    """Return a resource that downloads the key at the URL `address` to `path`, unless the key is already there.
+    """Return a command that downloads the key at the URL `address` to `path`, unless the key is already there.
 
-    `path` must be in `FOLDER` and end in .asc. `revert` is the shell command that removes the key again. With `renews`,
-    the key is downloaded again once it has expired.
+    `name` describes the key in messages. `path` must be in `FOLDER` and end in .asc. `revert` is the shell command that
+    removes the key again. With `renews`, the key is downloaded again once it has expired.
     """
     check = f"grep -qs {sh(_ARMOR_LABEL)} {path}"
     if renews:

@@ -1,17 +1,18 @@
 """Installs the packages of unbound and HAProxy, and keeps the systemd units of those packages from running.
 
-mesosctl's own services run these programs: service discovery (the role `names`) uses both, and the ingress (a reverse
-proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state.
+mesosctl runs these programs from its own services. Service discovery (the role `names`) uses both, and the ingress (a
+reverse proxy for apps) uses HAProxy. The functions return resources, which describe a host's desired state.
 
 The packages are installed at one of two times:
 
-- On a new host that uses apt, before all other software (`resources`). Each apt transaction takes seconds, whatever it
-  installs, so other packages with `may_go_early` then join this transaction. It does not work the other way round,
-  because unbound's units must be masked right before its installation and disabled right after it.
-- On any other host, together with the service that needs them (`packages_for_role`), because that service may be set
-  up without the earlier steps.
+- On a new host that uses apt, `resources` installs them before all other software. Each apt transaction takes seconds,
+  whatever it installs, so later packages that are marked `may_go_early` join this transaction. unbound has to lead and
+  cannot join another transaction, because its units must be masked right before it and disabled right after it.
+- On any other host, `packages_for_role` installs them together with the service that needs them. A command may set up
+  only that service on such a host, and skip the step that calls `resources`.
 
-In the shell commands, `recorded 'package NAME'` tests whether mesosctl has installed a package.
+Two shell functions are defined on the host. `recorded 'package NAME'` tests whether mesosctl has installed a package,
+and `starts_at_boot NAME` tests whether a service is enabled.
 """
 
 from __future__ import annotations
@@ -31,12 +32,15 @@ ACME_CLIENT = "dehydrated"
 
 _PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
 _TIMER = "unbound-anchor.timer"
-"""On the RHEL family, this timer belongs to unbound's library, which another program may have installed."""
+"""On the RHEL family, this timer comes with unbound's library.
+
+Another program may have installed that library, so the timer is left alone if it is already enabled.
+"""
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the packages for all roles of a new host. For any other host, `packages_for_role` returns them."""
+    """Return the packages for all roles of a new host that uses apt, and nothing for any other host."""
     if not _should_install_early(facts):
         return []
     roles = set(filter(host.has, Role))
@@ -56,8 +60,8 @@ def acme_packages(cluster: Cluster) -> tuple[str, ...]:
 def _should_install_early(facts: Facts) -> bool:
     """Return whether a host uses apt and is new, so that the packages are installed before its other software.
 
-    A host is new if no release of Mesos is unpacked on it. Neither service discovery nor the ingress can run without a
-    release, so the step that installs the software is certain to run before them.
+    A host is new if no release of Mesos is unpacked on it. Service discovery and the ingress both run from a release.
+    So on a new host, the step that installs all software (and calls `resources`) must run before either is set up.
     """
     return facts.package_manager == "apt" and not facts.releases
 
@@ -73,8 +77,9 @@ def _install_packages(cluster: Cluster, roles: Collection[Role], facts: Facts) -
 def _install_unbound(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the resources that install unbound without ever starting the units of its package.
 
-    Those units would query the DNS root servers, and might make unbound the host's resolver. If the package was
-    installed before mesosctl came, its units are left alone.
+    Those units would query the DNS root servers, and might make unbound the host's resolver. So they are masked during
+    the installation, and then unmasked and disabled. If someone other than mesosctl has installed the package, its
+    units are left alone.
     """
     names = ("unbound", "iproute2" if facts.family == "debian" else "iproute")
     return [
@@ -103,8 +108,8 @@ def _install_haproxy(cluster: Cluster, facts: Facts, *further_packages: str) -> 
         Packages(
             names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
         ),
-        # Debian starts a service when it installs its package. A HAProxy that mesosctl has not installed is left
-        # running.
+        # Debian starts a service when it installs the service's package, so the service is stopped and disabled again.
+        # A HAProxy that mesosctl has not installed is left running.
         Command(
             name=f"haproxy disabled in favour of {INGRESS.service}",
             check="! recorded 'package haproxy' || ! starts_at_boot haproxy",

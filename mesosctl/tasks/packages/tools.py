@@ -29,7 +29,7 @@ class Tool(NamedTuple):
     suffix: str = ""
     """If set, the tool is needed only if the inventory names a tarball with this suffix."""
     only_inspects: bool = False
-    """Whether only diagnostic checks use the tool. It is then not installed if the cluster uses a bundle."""
+    """Whether only diagnostic checks use the tool. Such a tool is optional, so it is not installed from a bundle."""
 
 
 TOOLS = (
@@ -46,15 +46,15 @@ TOOLS = (
 )
 PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
 KEPT_ON_RESET = ("findutils", "diffutils", "util-linux")
-"""The packages that `mesosctl reset` does not uninstall, because it needs them itself."""
+"""The packages that `mesosctl reset` does not uninstall, because its own scripts on the host use them."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
 """By OS family, the programs that a minimal installation is assumed to lack. A bundle includes their packages."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the host's desired state: the missing packages are installed.
+    """Return the resource that installs the packages of the missing tools, or nothing if no tool is missing.
 
-    `may_go_early` lets them join an earlier transaction of the package manager, which saves time.
+    `may_go_early` lets the packages join an earlier transaction of the package manager, which saves time.
     """
     names = missing_packages(cluster, facts)
     if not names or not facts.package_manager:
@@ -82,8 +82,8 @@ def _is_needed(cluster: Cluster, tool: Tool) -> bool:
 
     # A decompressor is needed only if a tarball somewhere in the inventory has its suffix.
     mesos_tarball = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
-    # `cluster.own` holds the inventory's sections for further components, such as `monitoring`. Any of their values may
-    # be a tarball.
+    # `cluster.own` holds the inventory's sections for optional components, such as `monitoring`. Any value in those
+    # sections may be a tarball.
     section_values = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
     return any(
         isinstance(source, Tarball) and source.location.endswith(tool.suffix)

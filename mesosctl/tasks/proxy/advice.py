@@ -1,4 +1,8 @@
-"""Warnings and notes about the inventory's proxy settings, which `mesosctl check`, `render` and `proxy set` print."""
+"""Warnings and notes about the inventory's proxy settings, which `mesosctl check`, `render` and `proxy set` print.
+
+A *tool* is a program for which mesosctl configures the proxy, such as wget, git or Docker. `TOOLS` describes all of
+them, and `cluster.proxy.tools` has the inventory's on/off switch for each.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,9 @@ def warnings(cluster: Cluster) -> list[str]:
 
 
 def login_notes(cluster: Cluster) -> list[str]:
-    """Return a note that lists the files in which every user can read the proxy's credentials, if there are any."""
+    """Return a note if the proxy's credentials are written to files that every user can read. The note lists the
+    files.
+    """
     if not cluster.proxy.configured or not cluster.proxy.username:
         return []
 
@@ -43,7 +49,10 @@ def login_notes(cluster: Cluster) -> list[str]:
 
 
 def mirror_notes(cluster: Cluster) -> dict[str, str]:
-    """Return a note for each Docker mirror that is reached through the proxy, which may refuse internal addresses."""
+    """Return a note for each Docker mirror that is reached through the proxy, by the mirror's URL.
+
+    A mirror often has an internal address, and the proxy may refuse to connect to internal addresses.
+    """
     proxy = cluster.proxy
     if not proxy.tools.docker:
         return {}

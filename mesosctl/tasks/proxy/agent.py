@@ -1,9 +1,11 @@
 """Passes the proxy settings on to Mesos tasks.
 
-The fetcher and command tasks inherit the proxy variables from the agent, whose launcher script reads
-/etc/profile.d/proxy.sh (`PROFILE`). So a change to that file restarts the agent, whichever distribution of Mesos it is.
-Docker tasks get the variables from `CONTAINER_PROXY_FILE`, which mesosctl's own agent reads each time it launches a
-task.
+The fetcher and command tasks inherit the proxy variables from the agent. The agent's launcher script reads the
+variables from /etc/profile.d/proxy.sh (`PROFILE`). So the agent is restarted when that file changes, in every
+distribution of Mesos.
+
+Docker tasks get the variables from `CONTAINER_PROXY_FILE`. Only mesosctl's own implementation of the agent reads this
+file. It does so each time it launches a task, and needs no restart.
 """
 
 from __future__ import annotations
@@ -26,8 +28,9 @@ from mesosctl.tasks.proxy.tool import (
 SERVICE = runtime_programs.AGENT.service
 CONTAINER_PROXY_FILE = "/etc/mesos-container-proxy.json"
 CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
-"""The module of mesosctl's own agent that reads `CONTAINER_PROXY_FILE`. A release without this module ignores the
-file.
+"""The module of mesosctl's own agent that reads `CONTAINER_PROXY_FILE`.
+
+mesosctl looks for this module in a host's installed release, to tell whether that release supports the file.
 """
 _RUNNING_AGENT_RESOURCE = "proxy of the running agent"
 RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINER_PROXY_FILE}", _RUNNING_AGENT_RESOURCE)
@@ -35,7 +38,9 @@ RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINER_PROXY_FILE}", _RUNNING_AGEN
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the file with the proxy of Docker tasks, and the check that restarts an agent with an outdated proxy."""
+    """Return a host's `CONTAINER_PROXY_FILE`, and a command that restarts the agent if its proxy variables are
+    outdated.
+    """
     desired: list[Resource] = []
     if host.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.containers:
         desired.append(
@@ -60,7 +65,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @functools.cache
 def read_shell_functions() -> str:
-    """Return the shell functions of agent.sh."""
+    """Return the shell functions of agent.sh, such as `agent_is_outdated`.
+
+    That function compares the proxy variables of the running agent with the variables in `PROFILE`.
+    """
     script = importlib.resources.files(__package__).joinpath("agent.sh").read_text()
     return f"profile={PROFILE}\n{without_comments(script)}"
 
@@ -70,5 +78,6 @@ def _render_container_variables(cluster: Cluster) -> str:
     return json.dumps(dict(proxy_url.list_variables(cluster)), indent=2) + "\n"
 
 
-# This tool has no `readers`, because `proxy show` reads these settings from the running agent (`proxy_processes.py`).
+# Registers this module under the inventory's switch `proxy.tools.containers`. Other tools also give `readers`, which
+# tell `proxy show` how to read their settings. Here `proxy_processes.py` reads them from the running agent instead.
 TOOL = ProxyTool(switch="containers", role=Role.AGENT, resources=resources)

@@ -21,7 +21,10 @@ from mesosctl.tasks.monitoring import alertmanager
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resource that puts the inventory's `proxy.ca` into the trust store, or removes an earlier one."""
+    """Return the resource that puts the inventory's `proxy.ca` into the trust store.
+
+    The resource also removes certificates that mesosctl has added earlier, and that the inventory no longer lists.
+    """
     if not (cluster.proxy.authorities or facts.has_proxy_ca):
         return []
 
@@ -29,8 +32,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     preamble = f"names={quote(' '.join(anchors))}\n{_read_shell_functions()}"
     write_anchors = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
 
-    # `is_as_declared`, `anchor` and `update_store` are functions of ca.sh. They make the store hold exactly the anchors
-    # in `$names`. `$S` is mesosctl's state directory on the host.
+    # The functions are in ca.sh. `is_as_declared` tests whether mesosctl's anchors in the store are exactly those in
+    # `$names`. `anchor` writes one anchor, and `update_store` brings the store in line with `$names`. `$S` is
+    # mesosctl's state directory on the host.
     command = FileCommand(
         name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
         check=f"{preamble}is_as_declared",
@@ -47,10 +51,13 @@ def _anchor_name(pem: str) -> str:
 
 
 def _list_services_to_notify(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, ...]:
-    """Return what must be restarted or refreshed after the trust store changes. "apt-lists" is apt's package index."""
+    """Return the services that must be restarted after the trust store changes.
+
+    The list may also have "apt-lists", which is not a service. It makes apt fetch its package index again.
+    """
     readers = ["apt-lists"] if facts.package_manager == "apt" else []
 
-    # These services may go on using the trust store as they first read it.
+    # These services may read the trust store only once, and would not see the new CA without a restart.
     if cluster.proxy.tools.docker and host.has(Role.AGENT):
         readers.append(facts.docker_engine.service)
     if alertmanager.runs_on(cluster, host):

@@ -1,12 +1,16 @@
 """Sets the proxy through which Docker pulls images on an agent's host.
 
-The manual installation guide that mesosctl automates (see docs/install-guide.md) puts the proxy into
-/etc/sysconfig/docker, but the systemd units of current Docker packages no longer read that file. So the proxy goes into
-a drop-in for the unit, and into that file only on hosts where Docker reads it. For the format, see Environment= and
-EnvironmentFile= in systemd.exec(5).
+The proxy goes into a drop-in for Docker's systemd unit. Older setups, including docs/install-guide.md, use
+/etc/sysconfig/docker instead, but the units of current Docker packages no longer read that file. mesosctl writes the
+file only on hosts where Docker still reads it. For the formats, see Environment= and EnvironmentFile= in
+systemd.exec(5).
 
-The functions return resources, which describe a host's desired state. A *node* is a host of the cluster. `TOOL`, at the
-end, also tells `proxy show`, `proxy test` and `init --from` how to handle Docker (see `tool.py`).
+Docker's NO_PROXY also lists the *nodes*, which are the hosts of the cluster.
+
+The first half of the module returns resources, which describe a host's desired state. The second half serves three
+commands: `proxy show` compares Docker's settings with the inventory, `proxy test` checks which addresses Docker would
+reach through the proxy, and `init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end,
+registers both halves.
 """
 
 from __future__ import annotations
@@ -41,7 +45,7 @@ DEBIAN_DEFAULTS = "/etc/default/docker"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return Docker's files with the proxy, and the restart that makes it read them."""
+    """Return Docker's files with the proxy, and the restart that makes Docker read them."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.docker and host.has(Role.AGENT)
     files = [_build_drop_in(cluster, facts, is_on=is_on), *_build_environment_blocks(cluster, facts, is_on=is_on)]
 
@@ -50,7 +54,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired += _postpone_restart_for_nodes(cluster, facts, file)
     desired = list(dict.fromkeys(desired))  # both files may have added the same note
 
-    # Docker reads the proxy only at its start. A host that is no longer an agent restarts it to remove the proxy.
+    # Docker reads the proxy only when it starts. On a host that is no longer an agent, a running Docker is also
+    # restarted, so that it drops the proxy.
     if host.has(Role.AGENT) or facts.docker_engine.running:
         desired += restart.resources(facts, fails_tasks=containers.has_tasks_that_fail_on_restart(cluster, host))
     return desired
@@ -66,7 +71,10 @@ def _build_drop_in(cluster: Cluster, facts: Facts, *, is_on: bool) -> Resource:
 
 
 def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) -> list[Resource]:
-    """Return mesosctl's block in Docker's file of environment variables, if Docker reads such a file on this host."""
+    """Return mesosctl's block of lines in Docker's file of environment variables, if Docker reads such a file here.
+
+    If the proxy is off, the block is empty, which removes it from the file.
+    """
     has_init_script = facts.init != "systemd"
     if has_init_script:
         path = SYSCONFIG if facts.family == "redhat" else DEBIAN_DEFAULTS
@@ -80,11 +88,11 @@ def _build_environment_blocks(cluster: Cluster, facts: Facts, *, is_on: bool) ->
 
 
 def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) -> list[Resource]:
-    """Return the resources for one of Docker's files, and postpone Docker's restart if only the nodes in NO_PROXY
-    change.
+    """Return the resources for one of Docker's files, without a restart of Docker if only the nodes in NO_PROXY change.
 
-    A restart may stop containers, which is too high a price each time a host joins or leaves. If it is postponed, the
-    result also has a reload of systemd and a note for the operator, where needed.
+    A restart may stop containers, which is too high a price each time a host joins or leaves. So the file is written,
+    but takes effect only at Docker's next restart. The result may then also have a reload of systemd, and a note for
+    the operator.
     """
     if not isinstance(file, File | Block) or not file.content:
         return [file]
@@ -116,7 +124,9 @@ def _render_drop_in(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _render_environment(cluster: Cluster, *, export: bool) -> str:
-    """Return the text of our block. With `export` it is for a shell, and otherwise for systemd."""
+    """Return the text of mesosctl's block in the environment file. With `export` it is for a shell, else for
+    systemd.
+    """
     return render(
         SYSCONFIG,
         proxy_url.make_urls(cluster.proxy),
@@ -133,10 +143,10 @@ def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
 
 
 def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str, declared: str) -> bool:
-    """Whether a setting differs only because Docker's restart was postponed.
+    """Return whether the daemon's setting `key` differs from the inventory only because its restart was postponed.
 
-    That is so if Docker's file is as declared, and the running daemon's `value` differs from the `declared` one only in
-    the nodes of NO_PROXY.
+    `value` is what the running daemon reports, and `declared` is what the inventory asks for. Two conditions must hold:
+    Docker's file already has the declared value, and the two values differ only in the nodes of NO_PROXY.
     """
     if key != "NoProxy":
         return False
@@ -145,7 +155,7 @@ def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str
 
 
 def _find_proxy(answer: PrintedValues, url: str) -> str | None:
-    """Return HOST:PORT of the proxy that the daemon would use for a URL, by Go's rules.
+    """Return HOST:PORT of the proxy that the daemon would use for a URL, by the rules of Go's HTTP library.
 
     `answer` is the host's output, with the settings that the daemon reports. Return "" for a direct connection, and
     None if the daemon is not running.
@@ -167,13 +177,19 @@ def _find_proxy(answer: PrintedValues, url: str) -> str | None:
 
 
 def _find_excuse(cluster: Cluster, target: str) -> str:
-    """Return why it is acceptable that Docker still reaches `target` through the proxy, or "" if it is not."""
+    """Return a reason why `proxy test` should tolerate that Docker uses the proxy for `target`, or "" if it should not.
+
+    A node is tolerated, because Docker's restart may have been postponed after the node joined.
+    """
     is_node = target in no_proxy.nodes_for_docker(cluster)
     return "it learns of new nodes at its next restart" if is_node else ""
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield the proxy settings in one of Docker's files, for `init --from`. daemon.json has keys like `http-proxy`."""
+    """Yield the proxy settings in one of Docker's files, for `init --from`.
+
+    daemon.json has keys like `http-proxy`. They are rewritten to `http_proxy`, so that one parser reads all the files.
+    """
     return find_assignments(path, text.replace("-proxy", "_proxy") if path.endswith("daemon.json") else text)
 
 
@@ -185,12 +201,13 @@ fi
 """
 """The part of `proxy show` that asks the running daemon for its settings.
 
-The surrounding script defines the functions. `docker_says` prints the settings, and `tell` and `setting` report a value
-to mesosctl.
+It uses functions of the surrounding script. `docker_says` prints the daemon's settings, and `tell` and `setting` each
+report a value to mesosctl.
 """
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="docker",
     role=Role.AGENT,
@@ -210,6 +227,7 @@ TOOL = ProxyTool(
             position=90,
             command="docker",
             phase=ProbePhase.ASK_SERVICE,
+            # The prefix `$n docker` marks each line as a value for `_find_proxy`.
             call='docker_says | sed "s/^/$n docker /"',
             is_reported_if_missing=True,
             reads_variables=False,

@@ -1,11 +1,11 @@
 """Avoids restarting Docker when only the cluster's hosts (nodes) in its NO_PROXY have changed.
 
-Docker reads NO_PROXY only when it starts, and a restart may stop containers. That is too high a price each time a host
-joins or leaves, because Docker rarely pulls images from a node. So the file always lists all nodes, but if nothing else
-has changed, the new list takes effect only at Docker's next restart.
+mesosctl writes Docker's proxy variables into a file, usually a systemd drop-in. NO_PROXY first has the entries that the
+inventory declares in `proxy.no_proxy`, and then the nodes. A comment in the file says how many entries are nodes.
 
-The exceptions that the inventory declares come first in the list, and the nodes last. A comment in the file says how
-many of the entries are nodes.
+Docker reads the file only when it starts, and a restart may stop containers. That is too high a price each time a host
+joins or leaves, because Docker rarely pulls images from a node. So if only the nodes change, mesosctl updates the file
+but does not restart Docker. The new list takes effect at Docker's next restart.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def parse_no_proxy(text: str) -> list[str]:
 
 
 def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
-    """Return whether the `present` and the `desired` text of a file are the same, except perhaps for the nodes."""
+    """Return whether the current and the desired text of Docker's file are the same, except perhaps for the nodes."""
     # `no_proxy.nodes` is the inventory's switch for listing the nodes in NO_PROXY.
     if not cluster.proxy.no_proxy.nodes or _list_other_settings(present) != _list_other_settings(desired):
         return False
@@ -46,9 +46,10 @@ def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
 
 
 def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
-    """Return whether `entries` are the inventory's declared exceptions, followed only by entries that could be nodes.
+    """Return whether the NO_PROXY list `entries` could consist of the declared entries, followed only by nodes.
 
-    Any name or address could have been a node when the list was written, but a network could not.
+    The list may be older than the current set of nodes. So any name or address could have been a node, but a network
+    such as 10.0.0.0/8 could not.
     """
     declared = no_proxy.list_declared(cluster)
     leading_entries, further_entries = tuple(entries[: len(declared)]), entries[len(declared) :]
@@ -64,7 +65,7 @@ def make_postponement_note() -> Resource:
 def reload_systemd(service: str) -> Resource:
     """Return the resource that runs `systemctl daemon-reload` if Docker's drop-in has changed.
 
-    Without it, the next restart of Docker would still use the old drop-in.
+    Without the reload, the next restart of Docker would still use the old drop-in.
     """
     is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
     # `$w` is 1 in a real run and 0 in a dry run. A dry run has not written the drop-in, so systemd needs no reload yet.
@@ -74,5 +75,5 @@ def reload_systemd(service: str) -> Resource:
 
 
 def _list_other_settings(text: str) -> list[str]:
-    """Return the lines of a file without comments, and with the value of NO_PROXY removed."""
+    """Return a file's lines, leaving out the comments and the value of NO_PROXY."""
     return [line for line in _NO_PROXY_VALUE.sub("NO_PROXY=", text).splitlines() if line and not line.startswith("#")]

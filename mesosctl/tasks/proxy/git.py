@@ -1,8 +1,11 @@
 """Sets git's proxy: `http.proxy` for http(s):// remotes, and the script `gitproxy` for git:// remotes.
 
 `gitproxy` tunnels through the proxy with socat, as in the chapter "Git Proxy" of docs/install-guide.md. For the
-formats, see git-config(1) and the address type PROXY in socat(1). `TOOL`, at the end, also tells `proxy show`, `proxy
-test` and `init --from` how to handle git (see `tool.py`).
+formats, see git-config(1) and the address type PROXY in socat(1).
+
+The module also serves three commands. `proxy show` compares git's settings with the inventory, `proxy test` checks
+which addresses git reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
+`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -36,13 +39,13 @@ GITPROXY_LOGIN = "/etc/gitproxy.auth"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return our block in /etc/gitconfig, and the files of gitproxy."""
+    """Return the desired state of mesosctl's block of lines in /etc/gitconfig, and of the files of gitproxy."""
     return [_build_gitconfig_block(cluster), *_build_gitproxy_files(cluster, socat_may_be_old=socat.may_be_old(facts))]
 
 
 @once_per_cluster
 def _build_gitconfig_block(cluster: Cluster) -> Block:
-    """Return mesosctl's block in /etc/gitconfig. It is empty, which removes it, if git gets no proxy."""
+    """Return mesosctl's block in /etc/gitconfig. If git gets no proxy, the block is empty, which removes it."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.git:
@@ -74,8 +77,9 @@ def _build_gitproxy_files(cluster: Cluster, *, socat_may_be_old: bool) -> list[R
     if not proxy.username:
         return [script, FileReverted(path=GITPROXY_LOGIN)]
 
-    # socat sends the file as it is: a newline at its end would be part of the password. Like /etc/gitconfig, it has to
-    # be readable by whoever calls git.
+    # socat sends the file's content as it is, so a newline at the end would be part of the password. The file keeps the
+    # default mode, because every user who runs git must be able to read it. `secret` only hides it in mesosctl's
+    # output.
     return [script, File(path=GITPROXY_LOGIN, content=proxy_url.format_login(proxy), secret=True)]
 
 
@@ -86,8 +90,8 @@ def _find_login_warnings(cluster: Cluster) -> list[str]:
     if not login.isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
 
-    # git percent-decodes the credentials, and libcurl before 8.8 decodes them again. So no encoding suits both old and
-    # new versions of libcurl.
+    # git percent-decodes the credentials, and libcurl before 8.8 decodes them a second time. A password such as `a%41`
+    # would have to be encoded twice for an old libcurl, but only once for a new one.
     looks_encoded = unquote(login) != login
     if looks_encoded:
         messages.append(
@@ -118,21 +122,22 @@ fi
 """
 """The part of `proxy show` that reads git's settings.
 
-The surrounding script defines the functions. `as_login` runs a command with the variables of root's login shell, and
-`tell` and `setting` report a value to mesosctl.
+It uses functions of the surrounding script. `as_login` runs a command with the variables of root's login shell, and
+`tell` and `setting` each report a value to mesosctl.
 """
 
 _TRY_GIT = r"""
 try_git() { run env GIT_CURL_VERBOSE=1 GIT_TRACE=1 GIT_TERMINAL_PROMPT=0 git ls-remote "$1" | saw git "$1"; }
 """
-"""The part of `proxy test` that runs git, for both of its probes.
+"""The part of `proxy test` that runs git, for http(s):// and for git:// addresses.
 
-`run` runs git without a network, and `saw` reports the output, which shows the server that git tried to reach.
+`run` runs git without a network, so git fails. `saw` reports git's output, which shows whether git tried to reach the
+server or the proxy.
 """
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that gitproxy
-# cannot bypass the proxy for a whole network.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="git",
     resources=resources,
@@ -146,9 +151,11 @@ TOOL = ProxyTool(
             position=40,
             command="git",
             phase=ProbePhase.ONCE,
+            # `beside` runs a function in the background.
             call='for _address in $git_addresses; do beside try_git "$_address"; done',
             speaks_git=True,
             reads_variables=False,
+            # gitproxy cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),
     ),

@@ -50,7 +50,8 @@ def _matches_rule(rule: str, host: str, port: int) -> bool:
         except ValueError:
             return False
 
-    # If the rule has a port, that must match, and the rest is compared with the host.
+    # A rule may end with a port, as in `example.com:8080`. The port must then match, and only the part before it is
+    # compared with the host.
     name, colon, rule_port = rule.rpartition(":")
     is_bare_ipv6 = ":" in name and not name.endswith("]")
     if colon and rule_port.isdigit() and not is_bare_ipv6:

@@ -1,8 +1,11 @@
 """Sets Maven's proxy, with `<proxy>` elements in the settings.xml of each user in `proxy.users`.
 
-This is the chapter "Maven Proxy" of docs/install-guide.md. Maven has one file for all its settings, so the module
-`maven_settings` merges mesosctl's elements into what the user already has. `TOOL`, at the end, also tells `proxy show`,
-`proxy test` and `init --from` how to handle Maven (see `tool.py`).
+This automates the chapter "Maven Proxy" of docs/install-guide.md. Maven has one file for all its settings, so the
+module `maven_settings` merges mesosctl's elements into the user's existing file.
+
+The module also serves three commands. `proxy show` compares Maven's settings with the inventory, `proxy test` checks
+which addresses Maven reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
+`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -32,7 +35,9 @@ from mesosctl.templates import render
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return each user's settings.xml, with our proxies merged into it."""
+    """Return the desired state of each user's settings.xml: with the inventory's proxies, or restored if Maven gets
+    none.
+    """
     maven_users = users.find_on_host(cluster, facts)
     if not _is_on(cluster):
         return [FileReverted(path=_settings_path(user)) for user in maven_users]
@@ -46,7 +51,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def find_unmergeable_files(cluster: Cluster, facts: Facts) -> dict[str, str]:
-    """Return the paths of the settings.xml files into which our proxies cannot be merged, each with the reason."""
+    """Return the settings.xml files into which no proxy can be merged, as a mapping from path to reason.
+
+    Each file is tested with a trial merge of nothing.
+    """
     if not _is_on(cluster):
         return {}
 
@@ -73,8 +81,8 @@ def _build_settings_file(cluster: Cluster, facts: Facts, user: User) -> list[Res
     content = _merge_our_proxies(cluster, facts.files.get(path, ""))
     return [
         Directory(path=f"{user.home}/.m2", owner=user.name, group=user.group),
-        # `secret` hides the whole content from diffs. Masking would not do, because the user's own passwords and tokens
-        # can be in elements of any name.
+        # `secret` hides the whole content from diffs. Masking only known passwords would not be enough, because the
+        # user's own passwords and tokens can be in elements of any name.
         File(path=path, content=content, mode="0600", owner=user.name, group=user.group, secret=True),
     ]
 
@@ -107,7 +115,10 @@ def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
 
 
 def _parse_settings(answer: PrintedValues) -> dict[str, str]:
-    """Return the proxies in the settings.xml that a host has sent. Maven uses the first active one of each protocol."""
+    """Return the proxy settings in the settings.xml that a host has sent for `proxy show`.
+
+    Like Maven, this uses only the first active proxy of each protocol.
+    """
     encoded = answer.first("maven")
     if not encoded:
         return {}
@@ -125,7 +136,10 @@ def _parse_settings(answer: PrintedValues) -> dict[str, str]:
 
 
 def _find_settings(path: str, text: str) -> Iterator[tuple[str, str]]:
-    """Yield (protocol, URL) for each active proxy in a settings.xml, for `init --from`. The XML may be malformed."""
+    """Yield (protocol, URL) for each active proxy in a settings.xml, for `init --from`.
+
+    The file may be malformed, so it is searched with regular expressions instead of being parsed.
+    """
     for element in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
         fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", element))
         if fields.get("active", "true") == "true" and "host" in fields:
@@ -165,13 +179,13 @@ try_maven() {
 """  # noqa: E501
 """The part of `proxy test` that runs Maven.
 
-It writes a project whose parent POM does not exist, and which lists each address to test as a repository. Maven, run
-without a network, then logs for each repository whether it would use a proxy.
+The script writes a project that lists each address to test as a repository. The project's parent POM does not exist, so
+Maven tries every repository. Maven runs without a network, and logs for each repository whether it would use a proxy.
 """
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that Maven
-# cannot bypass the proxy for a whole network.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="maven",
     resources=resources,
@@ -190,6 +204,7 @@ TOOL = ProxyTool(
             call="try_maven",
             is_reported_if_missing=True,
             reads_variables=False,
+            # Maven cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),
     ),

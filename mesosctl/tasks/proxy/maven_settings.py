@@ -48,7 +48,7 @@ def merge(existing: str, proxies: str) -> str:
     """Return the settings.xml `existing` with `proxies` in place of mesosctl's earlier `<proxy>` elements.
 
     `existing` is "" if there is no file. `proxies` is the text of the new elements, indented by four spaces and without
-    a final newline. Raise InvalidSettings if the file cannot be merged into.
+    a final newline. Raise InvalidSettings if `existing` is not a well-formed `<settings>` document in UTF-8.
     """
     try:
         data = (existing if existing.strip() else EMPTY_SETTINGS).encode()
@@ -66,7 +66,7 @@ def merge(existing: str, proxies: str) -> str:
     else:
         raise InvalidSettings("the document element is not <settings>")
 
-    # From the end, so that no edit shifts the offsets of another.
+    # Apply the edits from the end of the file, so that no edit shifts the offsets of another.
     for start, end, replacement in sorted(edits, reverse=True):
         data = data[:start] + replacement + data[end:]
     return data.decode()
@@ -88,7 +88,7 @@ def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
 def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:
     """Return the edit (start, end, replacement) that inserts `text` right after a start tag.
 
-    A self-closing tag is turned into a pair of tags, for which `close` is the end tag.
+    A self-closing tag such as `<proxies/>` is replaced with a start tag, `text` and `end_tag`.
     """
     if not tag.empty:
         return tag.end, tag.end, text
@@ -105,7 +105,7 @@ def _locate_elements(data: bytes) -> _Positions:
     open_elements: list[str] = []
     start_offsets: list[int] = []
     id_parts: list[str] = []
-    # The text was decoded as UTF-8, whatever its XML declaration says.
+    # `merge` has encoded the text as UTF-8, so the parser must ignore any other encoding in the XML declaration.
     parser = expat.ParserCreate("utf-8")
 
     def on_start_tag(name: str, attributes: dict[str, str]) -> None:
