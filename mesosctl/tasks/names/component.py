@@ -212,11 +212,11 @@ COMPONENT = Component(
     service=service.SERVICE,
     program=runtime_programs.NAMES,
     title="Names",
-    stage="names",
-    group="mesos_names",
-    removed_by=("names_service",),
+    stage="names",  # the stage of `bootstrap` that starts the service
+    group="mesos_names",  # the name of the group and of the role in Ansible
+    removed_by=("names_service",),  # the module that uninstalls it from a host that no longer has the role
     folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
-    entries=Entries(data=service.DATA_ENTRIES),
+    entries=Entries(data=service.DATA_ENTRIES),  # the files that the service creates in that folder
     memory_mb=lambda cluster: 96,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",

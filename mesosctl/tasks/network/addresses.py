@@ -143,10 +143,9 @@ class AddressFinder:
         if is_loopback(host.entry):
             return self._is_single_host
 
+        # A host without the program `ip` reports no addresses, so the entry is assumed to be its own.
         interface_addresses = facts.network.addresses
-        may_be_own = (
-            not interface_addresses or host.entry in interface_addresses
-        )  # a host without the program `ip` reports no addresses
+        may_be_own = not interface_addresses or host.entry in interface_addresses
         # If `ssh.address` is set, mesosctl logs in at that other address. The entry can then only be meant for the
         # other hosts.
         if may_be_own or host.ssh.address:
@@ -171,9 +170,9 @@ class AddressFinder:
         # host's own name to 127.0.1.1.
         resolved = self._merge_peer_lookups(host) or facts.network.lookups.get(host.entry, ())
         interface_addresses = facts.network.addresses
-        matches = [
-            ip for ip in resolved if not is_loopback(ip) and (ip in interface_addresses or not interface_addresses)
-        ]
+        matches = [ip for ip in resolved if not is_loopback(ip)]
+        if interface_addresses:  # a host without the program `ip` reports none
+            matches = [ip for ip in matches if ip in interface_addresses]
         if not matches:
             return None
 
@@ -222,8 +221,8 @@ class AddressFinder:
         So the kind stays `RESOLVED` if it was `RESOLVED` before (`is_in_dns`), and the host still has the address from
         then.
         """
-        had_this_ip = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
-        return AddressKind.RESOLVED if had_this_ip and is_in_dns(host) else AddressKind.FOUND
+        has_previous_ip = not is_loopback(host.ip) and host.ip in (*facts.network.addresses, *own_addresses(facts))
+        return AddressKind.RESOLVED if has_previous_ip and is_in_dns(host) else AddressKind.FOUND
 
     # Hosts that an earlier release has configured by name
 

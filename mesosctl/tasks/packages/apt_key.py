@@ -13,9 +13,11 @@ from mesosctl.templates.filters import sh
 FOLDER = "/etc/apt/keyrings"
 LISTS = "/var/lib/apt/lists"
 _ARMOR_LABEL = "PGP PUBLIC KEY BLOCK"
-# Shell code that moves a downloaded key into place. apt expects a file that ends in .asc to be ASCII-armored, so a
-# binary key, which many repositories offer, is converted. It is recognized by its first byte, OpenPGP's tag for a
-# public key. Anything else, such as a proxy's error page, is rejected here, because apt would later only report a
+# Shell code that moves the downloaded file `{new}` to `{path}`. apt expects a file that ends in .asc to be
+# ASCII-armored. Many repositories offer a binary key, so the code converts such a key. It recognizes a binary key by
+# the first byte, which is OpenPGP's tag for a public key.
+#
+# Any other file, such as a proxy's error page, is rejected with the message `{wrong}`. apt would later only report a
 # missing signature.
 _INSTALL_AS_ARMOR = """
 if ! grep -q {text} {new}; then
@@ -34,10 +36,13 @@ if ! grep -q {text} {new}; then
 	}} >{new}.text && mv {new}.text {new} || exit
 fi
 mv {new} {path}"""
-# Shell code that fails if the installed key has expired and the repository offers a valid one. The failure makes
-# mesosctl download the key again. A host may lack gpg, so the code does what apt does: it runs gpgv on the downloaded
-# package lists. If no valid key is on offer, the code only prints a note, because otherwise every run of mesosctl would
-# fail until the key's owner renews it.
+# Shell code that checks whether the installed key needs to be renewed. It fails if that key has expired and the
+# repository offers a valid key. When a check fails, mesosctl runs the command's `apply`, which downloads the key again.
+#
+# A host may lack gpg, so the code detects the expiry as apt does: it runs gpgv on the downloaded package lists.
+#
+# If the repository's key has expired too, the code prints a note and succeeds. Otherwise every run of mesosctl would
+# fail until the key's owner renews the key.
 _IS_CURRENT = """(
 _keys=$(mktemp -d) || exit 0
 trap 'rm -rf "$_keys"' EXIT

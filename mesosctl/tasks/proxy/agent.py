@@ -55,9 +55,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         desired.append(FileReverted(path=CONTAINER_PROXY_FILE))
 
     if host.has(Role.AGENT) and SERVICE in facts.enabled:
-        # Releases up to 0.4 changed `PROFILE` without restarting the agent, so a running agent may have old variables.
-        # The check fails for such an agent, unless a restart is already pending (the file in `$S/dirty`). Applying the
-        # command does nothing but notify the agent's service, which is then restarted.
+        # mesosctl up to 0.4 changed `PROFILE` without restarting the agent, so a running agent may have old variables.
+        # The check fails for such an agent, and `notify` then restarts it. `apply` has nothing else to do.
+        # The check passes if a restart is already pending, which a file in mesosctl's state directory `$S` marks.
         check = f'{read_shell_functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
         desired.append(Command(name=_RUNNING_AGENT_RESOURCE, check=check, apply=":", notify=(SERVICE,)))
     return desired

@@ -31,18 +31,19 @@ def parse_no_proxy(text: str) -> list[str]:
     return match[1].split(",") if match and match[1] else []
 
 
-def differs_only_in_nodes(cluster: Cluster, present: str, desired: str) -> bool:
+def differs_only_in_nodes(cluster: Cluster, current_text: str, desired_text: str) -> bool:
     """Return whether the current and the desired text of Docker's file are the same, except perhaps for the nodes."""
     # `no_proxy.nodes` is the inventory's switch for listing the nodes in NO_PROXY.
-    if not cluster.proxy.no_proxy.nodes or _list_other_settings(present) != _list_other_settings(desired):
+    if not cluster.proxy.no_proxy.nodes or _list_other_settings(current_text) != _list_other_settings(desired_text):
         return False
 
-    entries = parse_no_proxy(present)
-    if comment := _NODE_COUNT_COMMENT.search(present):
+    entries = parse_no_proxy(current_text)
+    if comment := _NODE_COUNT_COMMENT.search(current_text):
         node_count = int(comment[1])
         entries_before_nodes = tuple(entries[:-node_count])
         return entries_before_nodes == no_proxy.list_declared(cluster)
-    return may_add_only_nodes(cluster, entries)  # releases up to 0.5 wrote no comment
+    # mesosctl up to 0.5 wrote no such comment, so it is necessary to guess which entries are nodes.
+    return may_add_only_nodes(cluster, entries)
 
 
 def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
@@ -68,8 +69,9 @@ def reload_systemd(service: str) -> Resource:
     Without the reload, the next restart of Docker would still use the old drop-in.
     """
     is_loaded = f'[ "$(systemctl show -p NeedDaemonReload {sh(f"{service}.service")})" != NeedDaemonReload=yes ]'
-    # `$w` is 1 in a real run and 0 in a dry run. A dry run has not written the drop-in, so systemd needs no reload yet.
-    # The check must still fail then, so that the plan shows the reload.
+    # mesosctl runs `apply` if `check` fails, and a dry run lists the failed checks as planned changes. A dry run does
+    # not write the drop-in, so systemd would report no need for a reload, and the plan would leave the reload out.
+    # So the check always fails in a dry run. mesosctl's script on the host sets `$w` to 0 there, and to 1 otherwise.
     check = f'[ "$w" = 1 ] && {is_loaded}'
     return Command(name="systemd's copy of Docker's drop-in", check=check, apply="systemctl daemon-reload")
 

@@ -85,7 +85,7 @@ def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
     return proxies
 
 
-def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:
+def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, end_tag: bytes) -> tuple[int, int, bytes]:
     """Return the edit (start, end, replacement) that inserts `text` right after a start tag.
 
     A self-closing tag such as `<proxies/>` is replaced with a start tag, `text` and `end_tag`.
@@ -93,7 +93,7 @@ def _insert_after_start_tag(data: bytes, tag: _Tag, text: bytes, close: bytes) -
     if not tag.empty:
         return tag.end, tag.end, text
     opened = data[tag.start : tag.end - 2].rstrip() + b">"
-    return tag.start, tag.end, opened + text + close
+    return tag.start, tag.end, opened + text + end_tag
 
 
 def _locate_elements(data: bytes) -> _Positions:
@@ -144,11 +144,11 @@ def _locate_elements(data: bytes) -> _Positions:
 def _scan_start_tag(data: bytes, start: int) -> _Tag:
     """Return the start tag that begins at the offset `start`. A `>` inside a quoted attribute does not end it."""
     quote = 0  # the byte that has opened the current attribute value, or 0 outside of one
-    at = start
-    while quote or data[at] != ord(">"):
+    offset = start
+    while quote or data[offset] != ord(">"):
         if quote:
-            quote = 0 if data[at] == quote else quote
-        elif data[at] in b"\"'":
-            quote = data[at]
-        at += 1
-    return _Tag(start=start, end=at + 1, empty=data[at - 1] == ord("/"))
+            quote = 0 if data[offset] == quote else quote
+        elif data[offset] in b"\"'":
+            quote = data[offset]
+        offset += 1
+    return _Tag(start=start, end=offset + 1, empty=data[offset - 1] == ord("/"))
