@@ -1,13 +1,16 @@
-"""Adapts the Marathon instances in a backup to where their persistent volumes are now, before a restore writes them.
+"""Adapts the Marathon instances in a backup to the cluster's present state, before a restore writes the instances.
 
-An instance is one running copy of an app or pod, stored as a JSON record in Marathon's state. If an instance has a
-"hold", Marathon creates its volumes, but starts no task for it. So every instance whose volumes must be filled from the
-backup is written with a hold, which is released once they are filled. The hold has a "reason", a text that identifies
-the backup, and it outlasts an interrupted restore.
+An instance is one copy of an app or pod, stored as a JSON record in Marathon's state. Since the backup was made, an
+instance's persistent volumes may have moved or been lost. Lost volumes must be created again and "filled" with the data
+from the backup, before any task starts on them.
 
-In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents` is
-what the agents report that they have. `trees.can_stay` tells from it whether an instance's agent, task or volumes may
-still exist.
+Such an instance is therefore written with a "hold": Marathon creates its volumes, but starts no task until the restore
+releases the hold. The hold's `reason` is a text that identifies the backup, so an interrupted restore can recognize its
+holds later.
+
+In this module, `backup` is the state from the backup file, and `present` is the cluster's current state. `on_agents`
+lists the volumes and tasks that the agents report. `trees.can_stay` returns whether an instance's agent, task or
+volumes may still exist.
 """
 
 from __future__ import annotations
@@ -26,9 +29,9 @@ from mesosctl.operations.backup.contents import Contents, Data, UnsavedInstance,
 Record = Mapping[str, Any]
 """An instance as Marathon stores it. Its field `app` is a pair of the app's id and version."""
 HOLD_REASON_PREFIX = "the restore of the backup made "
-"""How the reason of every hold that a restore sets begins."""
+"""The beginning of the `reason` of every hold that a restore sets."""
 IN_PROGRESS_FIELDS = ("hold", "move", "spare")
-"""The fields of an instance that exist only while a command is working on it."""
+"""The fields of an instance that exist only while a command, such as a volume move, is working on the instance."""
 PLACEMENT_FIELDS = ("agent", "reservation")
 """The fields that say where an instance and its volumes are."""
 TASK_FIELDS = ("task", "others", "crashes")
@@ -52,20 +55,23 @@ class Filling:
     """Which instances a restore may fill with volume data from the backup."""
 
     reason: str = ""
-    """The reason to put into the holds of those instances."""
+    """The `reason` for the holds of the instances that are filled."""
     saved: Collection[str] = ()
     """The ids of the instances whose volumes are in the backup."""
     replaced: Collection[str] = ()
-    """The saved instances that are filled even if their volumes still exist."""
+    """The ids of the saved instances that are filled even if their volumes still exist."""
 
 
 def format_hold_reason(made: float) -> str:
-    """Return the reason for the holds of a restore. `made` is the time of the backup, which identifies it."""
+    """Return the `reason` for the holds of a restore. `made` is the time of the backup, and identifies the backup."""
     return HOLD_REASON_PREFIX + time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(made))
 
 
 def list_volumes(data: Data) -> Iterator[OwnedVolume]:
-    """Yield the volumes of all instances that are not decommissioned. Only mesosctl's own Marathon is understood."""
+    """Yield the volumes of all instances that are not decommissioned.
+
+    This works only for the Marathon that mesosctl ships. The original Marathon stores its state in another format.
+    """
     for _, id, instance in trees.iter_instances(data):
         if instance["goal"] != "Decommissioned" and _has_volumes(instance):
             for volume in instance["reservation"]["volumes"]:
@@ -98,7 +104,8 @@ def find_instances_starting_empty(
 ) -> list[UnsavedInstance]:
     """Return the instances that will start with empty volumes after a partial backup is restored.
 
-    These are the `unsaved` ones whose volumes no longer exist in the cluster either.
+    `unsaved` lists the instances whose volumes the backup lacks. Such an instance starts empty if its volumes no longer
+    exist in the cluster either. `restored` is the state that the restore writes.
     """
     known = trees.list_agent_ids(present)
     keeping = {
@@ -110,18 +117,22 @@ def find_instances_starting_empty(
 
 
 def find_unfilled_instances(data: Data, reason: str = HOLD_REASON_PREFIX) -> set[str]:
-    """Return the ids of the instances that are on hold for the restore with this `reason`, or by default for any."""
+    """Return the ids of the instances that a restore has put on hold.
+
+    If `reason` is given, only the holds with that reason count. By default, the holds of all restores count.
+    """
     return {id for _, id, instance in trees.iter_instances(data) if _get_hold_reason(instance).startswith(reason)}
 
 
 def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, filling: Filling) -> Data:
     """Return the backup with its instances adapted to the present cluster.
 
-    An instance that has got other volumes since the backup is pointed to those. An instance whose volumes are in the
-    backup is put on hold for filling if its volumes are lost, were left unfilled by an earlier restore, or are to be
-    replaced.
+    If an instance has moved to other volumes since the backup, the result refers to its present volumes. An instance
+    whose volumes are in the backup is put on hold for filling in three cases: its volumes are lost, an earlier restore
+    left them unfilled, or `filling.replaced` lists the instance.
     """
-    # The present instances are relevant only if Marathon will keep its present framework id.
+    # Instances belong to a framework id. So the present instances matter only if Marathon keeps its present id after
+    # the restore.
     is_same_framework = trees.choose_framework_id(backup, present, on_agents) == trees.find_framework_id(present)
     present_instances = {id: instance for _, id, instance in trees.iter_instances(present)} if is_same_framework else {}
     known_agents = trees.list_agent_ids(present)
@@ -130,7 +141,8 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
     for path, id, stored in trees.iter_instances(backup):
         instance = _drop_fields(stored, *IN_PROGRESS_FIELDS)
         present_instance = present_instances.get(id, {})
-        # Volumes that an interrupted restore left unfilled are of use only if this backup can fill them.
+        # An interrupted restore may have left the present volumes unfilled. They are usable only if this backup can
+        # fill them.
         is_unfilled = _get_hold_reason(present_instance).startswith(HOLD_REASON_PREFIX)
         is_usable = id in filling.saved or not is_unfilled
         if (
@@ -153,7 +165,7 @@ def fit_instances(backup: Data, present: Data, on_agents: trees.OnAgents, fillin
 
 
 def _has_volumes(instance: Record) -> bool:
-    """Return whether an instance has a confirmed reservation. An unconfirmed one may never have been made."""
+    """Return whether an instance has a confirmed reservation. An unconfirmed reservation may never have been made."""
     return bool((instance.get("reservation") or {}).get("confirmed"))
 
 
@@ -164,7 +176,7 @@ def _get_hold_reason(instance: Record) -> str:
 def _has_moved(instance: Record, present: Record) -> bool:
     """Return whether the instance now has other volumes than in the backup.
 
-    That happens if it has moved to another host, or if an earlier restore has filled new volumes.
+    That happens if the instance has moved to another host, or if an earlier restore has filled new volumes.
     """
     return (
         _has_volumes(present)
@@ -176,7 +188,7 @@ def _has_moved(instance: Record, present: Record) -> bool:
 def _move_to_present_place(instance: Record, present: Record) -> Record:
     """Return the backup's instance with its present agent and volumes.
 
-    Its present task is kept too, if it has the same version of the definition and the same goal as in the backup.
+    The present task is kept too, if the app's version and the instance's goal are the same as in the backup.
     """
     if (present["app"], present["goal"]) == (instance["app"], instance["goal"]):
         return _drop_fields(present, *IN_PROGRESS_FIELDS)
@@ -186,7 +198,7 @@ def _move_to_present_place(instance: Record, present: Record) -> Record:
 def _strip_placement(instance: Record, present: Record) -> Record:
     """Return the instance without its agent, volumes and tasks.
 
-    Its incarnation, a counter that is part of each task id, is raised so that task ids stay unique.
+    The `incarnation` is a counter that is part of each task id. It is incremented so that task ids stay unique.
     """
     return {
         **_drop_fields(instance, *PLACEMENT_FIELDS, *TASK_FIELDS),

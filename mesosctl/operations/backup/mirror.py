@@ -1,11 +1,11 @@
-"""Takes a consistent snapshot of trees of ZooKeeper nodes for a backup, while Mesos and Marathon keep writing to them.
+"""Takes a consistent snapshot of trees of ZooKeeper nodes for a backup, while Mesos and Marathon keep writing.
 
 Every node is read once, with a watch. After that, only the nodes whose watches have fired are read again. ZooKeeper
 sends a client the event for a change before any response that reflects a later state. So if no event is outstanding
-after a response, the copy equals what the server held when it sent that response.
+after a response, the copy equals the server's data at the time of that response.
 
-This needs the writers to pause for only one or two round trips, however large the trees are. It needs no cooperation
-from them, and works with every release of ZooKeeper.
+The snapshot is therefore complete as soon as the writers happen to be idle for one or two round trips, however large
+the trees are. The writers do not have to cooperate, and every version of ZooKeeper works.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ MAX_OUTSTANDING_REQUESTS = 256
 _VALUE_NODE_PATH = re.compile(r".*/registry/[0-9a-f]{2}/[^/]+")
 """Matches the path of a node in which mesosctl's own Mesos or Marathon stores a value.
 
-Nearly all nodes are of this kind. They never have children, so not asking for their children saves half the requests.
+Nearly all nodes are of this kind. Such nodes never have children, so skipping the request for their children saves half
+of all requests.
 """
 
 Request = tuple[Callable[[str], Any], str]
@@ -37,7 +38,7 @@ class _Node(NamedTuple):
     content: Znode
     is_ephemeral: bool
     children: tuple[str, ...]
-    """The full paths of its children."""
+    """The full paths of the node's children."""
 
 
 class Mirror:
@@ -46,7 +47,7 @@ class Mirror:
     def __init__(self, client: Any, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False) -> None:
         """Prepare to copy the trees at `roots`, except the subtrees at `without`. `client` is a connected kazoo client.
 
-        With `acls`, each node also gets the ACL that it had when it was read. No watch fires when an ACL changes later.
+        With `acls`, each node's ACL is copied too. No watch fires when an ACL changes, so a later change is missed.
         """
         self._client = client
         self._without = without
@@ -59,25 +60,26 @@ class Mirror:
 
     @property
     def is_current(self) -> bool:
-        """Whether the copy equals what the server held when it sent its last response."""
+        """Whether the copy equals the server's data at the time of the last response."""
         return not self._unread and not self._changed
 
     def fill(self) -> None:
         """Read every node once. The copy may still be inconsistent afterwards.
 
-        Raises ForeignError if ZooKeeper denies access to a node, and KazooException for other failures.
+        Raises ForeignError if a node belongs to another ZooKeeper user, so that access is denied. Raises KazooException
+        for other failures.
         """
         while self._unread:
             self._update(self._unread)
         self._changed = self._take_changes()
 
     def refresh(self) -> None:
-        """Read the nodes that are new or have changed. Raises like `fill`."""
+        """Read the nodes that are new or have changed. Raises the same errors as `fill`."""
         self._update(self._unread | self._changed)
         self._changed = self._take_changes()
 
     def get_tree(self, root: str) -> Nodes:
-        """Return the persistent nodes under `root`, by their paths relative to it, with parents before children."""
+        """Return the persistent nodes under `root`, by their paths relative to `root`, with parents before children."""
         return {path.removeprefix(root): node.content for path, node in self._walk(root)}
 
     def _walk(self, root: str) -> Iterator[tuple[str, _Node]]:
@@ -88,7 +90,7 @@ class Mirror:
             level = [child for _, node in nodes for child in node.children]
 
     def _update(self, paths: set[str]) -> None:
-        """Read these nodes into the copy, and drop those that no longer exist. Note any new children as unread."""
+        """Read these nodes into the copy, and drop the nodes that no longer exist. Note any new children as unread."""
         read = self._read(sorted(paths))
         for path in paths:
             self._nodes.pop(path, None)
@@ -112,11 +114,11 @@ class Mirror:
                 continue
             data, stat = responses[get, path]
             names = responses.get((get_children, path), ())
-            # Another program's node may only look like a value, and have children after all.
+            # Another program's node may happen to match `_VALUE_NODE_PATH`, and have children after all.
             if stat.numChildren and _VALUE_NODE_PATH.fullmatch(path):
                 (names,) = send_requests([(get_children, path)], may_fail=(NoNodeError,))
             acl_response = responses.get((get_acls, path), ((), None))
-            # The node was created or deleted between the requests. Its parent's watch will report that.
+            # The node was created or deleted between the requests. The watch on its parent will report that change.
             if names is None or acl_response is None:
                 continue
 
@@ -152,7 +154,7 @@ class Mirror:
         self._client.handler.dispatch_callback(Callback("watch", take, ()))
         is_taken.wait()
 
-        # An event without a path means that the connection, and with it all watches, has ended.
+        # An event without a path means that the connection has ended, and all watches are lost.
         if any(event.path is None for event in events):
             raise ConnectionLoss
         return {event.path for event in events}
@@ -167,9 +169,12 @@ def send_requests(requests: Sequence[Request], *, may_fail: tuple[type[KazooExce
     received: list[Any] = []
     for start in range(0, len(requests), MAX_OUTSTANDING_REQUESTS):
         sent = [(path, ask(path)) for ask, path in requests[start : start + MAX_OUTSTANDING_REQUESTS]]
-        # Responses arrive in order. Waiting for the last ensures that an error leaves no request outstanding.
+
+        # Responses arrive in order. Wait for the last response first, so that no request is outstanding if an error is
+        # raised below.
         _, last_result = sent[-1]
         last_result.wait()
+
         for path, result in sent:
             try:
                 received.append(result.get())

@@ -1,8 +1,8 @@
 """Decides which persistent volumes a backup must leave out, and explains that to the operator.
 
-To save a volume consistently, a backup briefly stops the app's instance that uses it. If another instance with a volume
-is already unavailable, stopping one more could take a replicated database down. The backup then leaves volumes out, and
-is called "partial". A `Gap` is the reason why one instance was left out.
+To save a volume consistently, a backup briefly stops the app instance that uses the volume. If another instance with a
+volume is already unavailable, stopping one more could take a replicated database down. In that case the backup leaves
+volumes out, and is called "partial". A `Gap` is the reason why one instance was left out.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from mesosctl.support.text import host_list, list_some
 
 
 class Gap(StrEnum):
-    """Why a backup lacks the volumes of an instance. The values are stored in the file."""
+    """Why a backup lacks the volumes of an instance. The values are stored in the backup file."""
 
     UNAVAILABLE = "unavailable"
-    """No agent reported them, usually because their host was down."""
+    """No agent reported the volumes, usually because their host was down."""
     NOT_STOPPED = "not-stopped"
-    """Another instance was unavailable. This one was not stopped, in case both belong to the same database."""
+    """The instance was not stopped, because another instance was unavailable and both may belong to one database."""
     CUT_SHORT = "cut-short"
-    """An instance that was stopped earlier did not come back, or a host failed during the backup."""
+    """The backup ended early, because an instance that it had stopped did not start again, or because a host failed."""
     BEING_RESTORED = "being-restored"
     """An unfinished restore had filled the volumes only in part."""
 
@@ -43,9 +43,11 @@ _EXPLANATIONS: dict[str, str] = {
 def may_stop(app: str, selection: Collection[str], unavailable_apps: Collection[str]) -> bool:
     """Return whether `app` may be stopped for the backup, although instances of `unavailable_apps` are down.
 
-    If any instances are down, the operator must have listed the app in `selection`, by its own id or by that of a
-    group. A group does not count if it also contains an unavailable app, because its apps may be the members of one
-    database, and a nightly job may select that group routinely.
+    If any instance is down, the operator must have asked for the app explicitly. `selection`, the values of `--volume`,
+    must contain the id of the app or of a group above the app.
+
+    A group that also contains an unavailable app does not count, because its apps may be the members of one database.
+    Selecting such a group is no conscious decision to risk the database: a nightly backup may always select it.
     """
     if not unavailable_apps:
         return True
@@ -69,9 +71,9 @@ def describe_gaps(unsaved: Sequence[UnsavedInstance]) -> Iterator[str]:
 
 
 def build_error(file: Path, written: BackupWritten, cause: MesosctlError | None) -> MesosctlError:
-    """Return the error that tells the operator what a written backup includes and lacks, and what to do.
+    """Return the error that tells the operator what a written backup includes, what it lacks, and what to do.
 
-    `cause` is the error of an instance that did not come back after it was stopped, if there was one.
+    `cause` is the error about an instance that did not start again after it was stopped, or None.
     """
     unsaved = written.contents.unsaved
     saved_apps = sorted({volume.app for volume in written.contents.volumes})

@@ -1,8 +1,8 @@
-"""Recognises a person's own SSH keys, to keep them out of backups and exports, which colleagues and CI jobs can read.
+"""Recognizes a user's personal SSH keys, to keep them out of backups and exports, which other people can read.
 
-A file's path alone says little about whose key it is. The inventory may be in the home directory, and may refer to a
-link to a key or to a copy of it. So these functions also follow links and compare contents. "Own folder" means the
-user's ~/.ssh.
+A file's path alone says little about whose key it is. The cluster's inventory file may be in the home directory, and
+may refer to a link to a key or to a copy of a key. So these functions also follow links and compare contents. In the
+names of functions, "own folder" means the user's ~/.ssh.
 """
 
 from __future__ import annotations
@@ -23,8 +23,11 @@ MAX_KEY_BYTES = 1024 * 1024
 def is_personal(path: Path) -> bool:
     """Return whether a file is personal, and so must not be exported.
 
-    That is any file in the user's ~/.ssh or linked with one there, a copy of a private key from there, and a private
-    key in any other `.ssh` folder.
+    These files are personal:
+
+    - any file in the user's ~/.ssh, and any link to or from such a file;
+    - a copy of a private key from ~/.ssh;
+    - a private key in any other folder named `.ssh`.
     """
     if is_in_own_folder(path):
         return True
@@ -36,11 +39,11 @@ def is_personal(path: Path) -> bool:
 def is_borrowed_identity(path: Path) -> bool:
     """Return whether a key in mesosctl's state folder for a cluster is really the user's personal key.
 
-    That is the case if the file is a link into ~/.ssh, or a copy of one of the `id_*` keys there.
+    That is the case if the file is a link into ~/.ssh, or a copy of one of the `id_*` keys in ~/.ssh.
 
-    A cluster's own key may also appear in ~/.ssh, which is common and harmless, and does not count. A master has the
-    key with which it reaches the other hosts (`NODE_KEY`) there, and users add a link to the key that mesosctl logs in
-    with.
+    The reverse also occurs, and is harmless: a key of the cluster appears in ~/.ssh. On a master, ~/.ssh contains the
+    cluster's key for logging in to the other hosts (`NODE_KEY`). And users put links to the cluster's key into ~/.ssh.
+    Neither makes the key personal.
     """
     key = _read_private_key(path)
     if not key:
@@ -54,7 +57,7 @@ def is_borrowed_identity(path: Path) -> bool:
 
 
 def is_in_own_folder(path: Path) -> bool:
-    """Return whether a path leads into the user's ~/.ssh, or to a file that has a link there."""
+    """Return whether a path leads into the user's ~/.ssh, or to a file that a link in ~/.ssh points to."""
     return _is_below_own_folder(path) or (path.exists() and any(map(path.samefile, _list_own_ssh_files())))
 
 
@@ -71,8 +74,8 @@ def _is_below_own_folder(path: Path) -> bool:
 def _list_own_ssh_folders() -> set[Path]:
     """Return every folder that may be the user's ~/.ssh.
 
-    There can be several. OpenSSH takes the home directory from the user database and not from $HOME, and under sudo
-    there are two users.
+    There can be several such folders. OpenSSH takes the home directory from the user database and not from $HOME. And
+    under sudo, both the invoking user and the target user count.
     """
     homes = {os.path.expanduser("~")}
     with suppress(KeyError):
@@ -83,7 +86,10 @@ def _list_own_ssh_folders() -> set[Path]:
 
 
 def _list_own_ssh_files() -> Iterator[Path]:
-    """Yield all files in the user's ~/.ssh. Links to folders are followed, unless they lead back up or in a circle."""
+    """Yield all files in the user's ~/.ssh.
+
+    Links to folders are followed, unless they lead to a parent of ~/.ssh or to a folder that was already visited.
+    """
     seen: set[str] = set()
     for own_folder in _list_own_ssh_folders():
         for folder, subfolders, names in os.walk(own_folder, followlinks=True):
@@ -98,7 +104,9 @@ def _list_own_ssh_files() -> Iterator[Path]:
 
 
 def _read_private_key(path: Path) -> bytes:
-    """Return the private key in a file with all white space removed, or b"" if the file has none or is unreadable."""
+    """Return the private key in a file, with all white space removed. Return b"" if the file is unreadable or not a
+    key.
+    """
     with suppress(OSError):
         if path.stat().st_size <= MAX_KEY_BYTES and _is_key(content := path.read_bytes()):
             return b"".join(content.split())

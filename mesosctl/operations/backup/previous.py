@@ -1,8 +1,8 @@
-"""Writes a backup over an earlier one, and keeps the earlier file if it has something that the new one lacks.
+"""Writes a backup over an earlier backup, but keeps the earlier file if it has something that the new file lacks.
 
-The decision compares the two files, and does not depend on the cluster's health. After all hosts were lost and
-reinstalled, a nightly backup would find a healthy but empty cluster, and must not overwrite the only good backup. A
-kept file gets a new name with a timestamp, which no later run writes to.
+Suppose that all hosts were lost and reinstalled. A nightly backup would then find a healthy but empty cluster, and must
+not overwrite the only good backup. So the decision compares the two files, and does not depend on the cluster's health.
+A kept file is renamed with a timestamp, and is never overwritten.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def write_over(
 ) -> KeptBackup | None:
     """Write a backup atomically, and return the previous file if it had to be kept. Raises MesosctlError.
 
-    `add_volumes` is called to append the data of volumes.
+    `add_volumes` is called to append the data of persistent volumes to the encrypted file.
     """
     with contents.open_for_writing(path, new, passphrase) as writer:
         add_volumes(writer)
@@ -47,10 +47,7 @@ def write_over(
 
 
 def _keep_if_needed(path: Path, new: Contents, passphrase: Secret) -> KeptBackup | None:
-    """Give the existing file another name just before `new` replaces it, unless nothing would be lost.
-
-    Raises OSError.
-    """
+    """Keep the existing file under another name, if replacing it by `new` would lose something. Raises OSError."""
     if not path.exists() or not (reason := _explain_why_to_keep(path, new, passphrase)):
         return None
 
@@ -69,7 +66,9 @@ def list_kept_backups(path: Path) -> list[Path]:
 
 
 def _generate_kept_names(path: Path) -> Iterator[Path]:
-    """Yield possible names for keeping the file: one with its modification time, and then numbered variants of that."""
+    """Yield possible names for the kept file, such as `backup.kept-20250131-020000`, and then the same with `.2`, `.3`
+    …
+    """
     name = path.name + KEPT_SUFFIX + time.strftime("%Y%m%d-%H%M%S", time.localtime(path.stat().st_mtime))
     yield path.with_name(name)
     yield from (path.with_name(f"{name}.{number}") for number in itertools.count(2))
@@ -78,7 +77,8 @@ def _generate_kept_names(path: Path) -> Iterator[Path]:
 def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
     """Return why the backup at `path` must be kept, or "" if `new` can replace it.
 
-    The text lists everything that the new backup lacks, because the operator relies on it when deleting kept files.
+    The text lists everything that the new backup lacks, because the operator relies on that list to decide which kept
+    files to delete.
     """
     try:
         old = contents.read(sealed.read(path), passphrase, path)
@@ -87,13 +87,13 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
     if old.cluster != new.cluster:
         return f"it belongs to the cluster {old.cluster}"
 
-    # Compare the names of apps and jobs, not their counts: an app that was started to test new hosts does not replace
-    # the lost apps. A kind, such as "apps", counts as missing only if the new backup has none of its old names.
+    # A whole kind, such as "apps", counts as missing if the new backup has none of the old names of that kind. Counting
+    # the apps would not work: one app that was started to test the new hosts does not make up for the lost apps.
     before, after = _list_valuable_names(old), _list_valuable_names(new)
     missing = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
 
-    # By contrast, a single missing volume is enough. Compare ids, because an app that was created again has the same
-    # name but an empty volume.
+    # For volumes, by contrast, a single missing one is reason enough. Compare their ids, because an app that was
+    # created again has the same name but a new, empty volume.
     saved = {volume.id for volume in new.volumes}
     if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
         missing.append(f"volume data for {list_some(apps, 'in all')}")
@@ -101,9 +101,9 @@ def _explain_why_to_keep(path: Path, new: Contents, passphrase: Secret) -> str:
 
 
 def _list_valuable_names(backup: Contents) -> dict[str, set[str]]:
-    """Return the names of what a backup has, by kind: its apps, its jobs, and the private key of the CA.
+    """Return the names of what a backup contains, by kind: its apps, its jobs, and the private key of the CA.
 
-    The key has no name, so the cluster's name stands for it.
+    The key has no name, so the cluster's name is used in its place.
     """
     return {
         "apps": set(trees.list_app_versions(backup.data)) if backup.data else set(),

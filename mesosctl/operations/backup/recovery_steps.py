@@ -1,7 +1,7 @@
-"""Helpers with which `mesosctl restore` and the `recover` commands stop and start the cluster's services.
+"""Helpers that stop and start the cluster's services during `mesosctl restore` and the `recover` commands.
 
-A `Step` is a unit of work that is applied to hosts. Unlike in other operations, a failure on a host that runs only an
-agent does not stop the operation, because a recovery must work while some agents are unreachable.
+A `Step` is a unit of work that is applied to hosts. In other operations, a failure on any host is an error. Here, a
+failure on a host that runs only an agent is tolerated, because a recovery must work while some agents are unreachable.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from mesosctl.tasks import Stage
 from mesosctl.tasks.zookeeper import configuration
 
 STAGES_BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
-"""The stages of `start-cluster` that come before Marathon is started."""
+"""The stages of `mesosctl start-cluster` that come before Marathon is started. "names" is the DNS service."""
 ESSENTIAL_ROLES = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
-"""The roles of the hosts that a recovery cannot do without."""
+"""A recovery fails if a host with one of these roles fails."""
 
 
 def make_stop_steps(*names: str) -> list[Step]:
@@ -35,25 +35,31 @@ def make_stop_steps(*names: str) -> list[Step]:
 def make_client_stop_steps() -> list[Step]:
     """Return the steps that stop ZooKeeper's clients: Marathon, the agents and the masters.
 
-    A ZooKeeper that has lost data refuses any client that has seen later transactions, until that client restarts.
+    The clients must be restarted during a recovery. A ZooKeeper that has lost data refuses any client that has seen
+    later transactions, until that client restarts.
     """
     return make_stop_steps("marathon", "mesos-agent", "mesos-master")
 
 
 def plan_start(context: ClusterReader) -> PlannedRun:
-    """Return the run that starts all services. If ZooKeeper has lost all its data, the run accepts that loss."""
+    """Return the plan for starting all services.
+
+    A safety check normally refuses to start a cluster whose ZooKeeper has lost all its data. The plan skips that check.
+    """
     return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.make_start_steps())
 
 
 def _list_losses_to_accept(context: ClusterReader) -> list[str]:
-    """Return the id of the safety check against lost ZooKeeper data, if that check would fail, to override it."""
+    """Return the id of the safety check for lost ZooKeeper data if that check would fail, and otherwise an empty
+    list.
+    """
     return [disasters.LOST_DATA] if disasters.detect_lost_data(context.cluster, context.facts) else []
 
 
 def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
-    """Start ZooKeeper, even if it has no data, and return a context in which that loss is accepted.
+    """Start ZooKeeper, even if it has lost its data, and return a context that skips the safety check for that loss.
 
-    `otherwise` is the advice that the user gets if it fails.
+    `failure_advice` is shown to the user if the start fails.
     """
     context = context.accepting(*_list_losses_to_accept(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _list_data_dir_resources)
@@ -63,9 +69,9 @@ def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
 
 
 def _list_data_dir_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that a ZooKeeper server loses together with its data: its directories and `myid`.
+    """Return the directories and the `myid` file of a ZooKeeper server, which are lost together with its data.
 
-    The rest of its configuration is left to `bootstrap`.
+    `mesosctl bootstrap` repairs the rest of the server's configuration.
     """
     declared = configuration.resources(cluster, host, facts)
     myid = [item for item in declared if isinstance(item, File) and item.path.endswith("/myid")]
@@ -73,10 +79,10 @@ def _list_data_dir_resources(cluster: Cluster, host: Host, facts: Facts) -> list
 
 
 def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> None:
-    """Apply the steps to the hosts, and only warn about failures on hosts that are not servers.
+    """Apply the steps to the hosts. A failure on a host that runs only an agent causes just a warning.
 
-    If a host with ZooKeeper, a master or Marathon fails, raise MesosctlError with `otherwise` as its advice. That
-    advice is also shown after an interruption.
+    If a host with ZooKeeper, a master or Marathon fails, raise MesosctlError with `failure_advice` as its fix. That
+    advice is also shown after Ctrl-C.
     """
     report = context.apply_steps(steps)
     if report.interrupted:

@@ -1,9 +1,9 @@
 """Revision numbers that tell which of two operators' machines has the newer version of a file that people edit.
 
-`mesosctl state import` needs this for files such as the inventory. Modification times would not work, because copying
-and checking out change them. Instead, a machine records each file's digest whenever it exports or imports, together
-with a number that grows when the content has changed since the last time. These records are called "notes". They are
-stored as JSON, and included in the export.
+`mesosctl state import` needs these numbers for files such as the inventory. Modification times would not work, because
+copying a file or checking it out of git changes them. Instead, a machine records each file's digest whenever it exports
+or imports. It also records a number, which is incremented if the digest has changed since the last time. The recorded
+revisions are stored in a JSON file, which is included in every export.
 """
 
 from __future__ import annotations
@@ -21,17 +21,20 @@ class Revision(NamedTuple):
     digest: str = ""
 
     def advance_to(self, content: bytes) -> Revision:
-        """Return the revision for a file's current `content`: this one if it is unchanged, and otherwise the next."""
+        """Return `self` if `content` is unchanged, and otherwise the next revision."""
         digest = hashlib.sha256(content).hexdigest()
         return self if digest == self.digest else Revision(self.number + 1, digest)
 
     def is_news_to(self, noted: Revision) -> bool:
-        """Return whether this revision is new to a machine whose own recorded revision is `noted`."""
+        """Return whether this revision is new to a machine that has the revision `recorded`.
+
+        If both have the same number but different content, this revision counts as new.
+        """
         return self.number >= noted.number and self != noted
 
 
 def parse(notes: bytes) -> dict[str, Revision]:
-    """Return the revisions by file name, or none if the notes are missing or damaged."""
+    """Return the recorded revisions by file name. The result is empty if the JSON is missing or damaged."""
     try:
         return {name: Revision(int(number), str(digest)) for name, (number, digest) in json.loads(notes).items()}
     except (ValueError, TypeError, AttributeError):
@@ -39,7 +42,7 @@ def parse(notes: bytes) -> dict[str, Revision]:
 
 
 def compute_current(notes: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
-    """Return the current revision of each file, which may have been edited since the notes were written."""
+    """Return the current revision of each file, which may have been edited since its revision was recorded."""
     noted = parse(notes)
     return {name: noted.get(name, Revision()).advance_to(content) for name, content in files.items()}
 

@@ -1,9 +1,9 @@
 """Extracts individual apps and pods from a backup, for `mesosctl restore --app`.
 
-A backup holds Marathon's whole state (`Data`) as records by key, and the data of persistent volumes as streams. The
-record `app:ID` or `pod:ID` holds only the current version, and `app:ID@VERSION` or `pod:ID@VERSION` holds the
-definition. `select` turns the chosen apps into `SavedApp` objects, each with its definition and the saved volumes of
-each of its instances.
+A backup holds Marathon's whole state (`Data`) as records by key. The record `app:ID` holds only the app's current
+version, a timestamp. The definition itself is in the record `app:ID@VERSION`. Pods use `pod:` in the same way. `select`
+turns each chosen app into a `SavedApp`, which has the definition and lists the saved persistent volumes of each
+instance.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ class SavedInstance:
 
     id: str
     hostname: str
-    """The stable host name of its container, or "" if it had none. A program may have stored data under this name."""
+    """The stable host name of the instance's container, or "" if it had none.
+
+    A restore should keep this name, because a program may have stored data under it.
+    """
     is_suspended: bool
     volumes: Sequence[SavedVolume]
 
@@ -45,9 +48,9 @@ class SavedApp:
 
     spec: RunSpec
     instances: Sequence[SavedInstance]
-    """The instances whose volumes are in the backup, with the running ones first."""
+    """The instances whose volumes are in the backup. Running instances come before suspended instances."""
     lacks_data: bool
-    """Whether it had volumes that the backup does not include."""
+    """Whether the app had volumes that the backup does not include."""
 
     @property
     def id(self) -> str:
@@ -66,7 +69,8 @@ class SavedApp:
     def definition(self) -> Spec:
         """The definition as a user would write it in a file.
 
-        A default upgrade strategy is left out, because Marathon would take it for one that the user has asked for.
+        A default upgrade strategy is left out, because Marathon would otherwise assume that the user has chosen it. The
+        labels that mesosctl adds are left out too.
         """
         if isinstance(self.spec, Pod):
             document = pod_json(self.spec)
@@ -80,13 +84,13 @@ class SavedApp:
 
 
 def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str]) -> list[SavedApp]:
-    """Return the backup's apps and pods that `selection` lists, by their own ids or by those of their groups.
+    """Return the backup's apps and pods that are in `selection`, which lists ids of apps, pods and groups.
 
-    `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged or comes from Apache's
-    Marathon, or if a selected id matches nothing.
+    `volumes` are the backup's saved volumes. Raises RefusedError if the backup is damaged, if it comes from the
+    original Marathon instead of mesosctl's own, or if a selected id matches nothing.
     """
     ids = sorted(trees.list_app_versions(data))
-    # Only the Marathon that mesosctl ships has a registry node.
+    # Only the Marathon that mesosctl ships has the ZooKeeper node `trees.REGISTRY`.
     if ids and trees.REGISTRY not in data.marathon:
         raise RefusedError(
             "the backup is from Apache's Marathon, whose state can only be restored as a whole; nothing was changed",
@@ -113,7 +117,9 @@ def select(data: Data, volumes: Sequence[SavedVolume], selection: Collection[str
 
 
 def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
-    """Yield the definitions of the selected groups, with their dependencies but without members, parents first."""
+    """Yield the definitions of the selected groups, parents first. Each has its dependencies, but no apps or
+    subgroups.
+    """
     for key, record in sorted(trees.decode_records(data).items()):
         id = key.removeprefix(GROUP_KEY_PREFIX)
         if key.startswith(GROUP_KEY_PREFIX) and id != "/" and is_selected(id, selection):
@@ -121,7 +127,10 @@ def list_groups(data: Data, selection: Collection[str]) -> Iterator[Spec]:
 
 
 def keep_only_definitions(data: Data, kept: Collection[RunSpec]) -> Data:
-    """Return a copy of the backup's data with only the apps and pods in `kept`, and with these definitions for them."""
+    """Return a copy of the backup's data that has only the apps and pods in `kept`.
+
+    The definitions in `kept` replace the saved definitions.
+    """
     records = trees.decode_records(data)
     # None removes a record, so start by removing all of them.
     changes: dict[str, Any] = dict.fromkeys(records)
@@ -147,14 +156,15 @@ def _load_definition(records: Mapping[str, Any], id: str) -> RunSpec:
 
 
 def _list_saved_instances(records: Mapping[str, Any], volumes: Sequence[SavedVolume], app: str) -> list[SavedInstance]:
-    """Return the instances of an app whose volumes were saved, with the running ones first."""
+    """Return the instances of an app whose volumes were saved. Running instances come before suspended instances."""
     ids = (volume.instance for volume in volumes if volume.app == app)
     stored = {id: records.get(trees.INSTANCE + id, {}) for id in ids}
     hostnames = [record.get("hostname") or "" for record in stored.values()]
 
     saved = []
     for (id, record), hostname in zip(stored.items(), hostnames, strict=True):
-        # A host name that several instances share comes from the definition, and not from the instance.
+        # If several instances share a host name, the app's definition sets that name, and it does not belong to one
+        # instance.
         is_own_name = hostnames.count(hostname) == 1
         saved.append(
             SavedInstance(

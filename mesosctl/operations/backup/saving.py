@@ -1,8 +1,8 @@
-"""The parts that `mesosctl backup` and `mesosctl state export` share: collecting a file's contents, and writing it.
+"""The code that `mesosctl backup` and `mesosctl state export` share, to collect the contents and write the file.
 
-Both write an encrypted file with the inventory and this machine's other files about the cluster, such as its keys. A
-backup also has the cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes. A backup with
-volumes needs the hosts, and is written by `volumes.py`.
+Both commands write an encrypted file with the inventory and this machine's other files about the cluster, such as its
+keys. A backup also has the cluster's data from ZooKeeper. `SaveFile` writes a file without persistent volumes. Saving
+volumes needs access to the hosts, so `volumes.py` writes those backups.
 """
 
 from __future__ import annotations
@@ -43,14 +43,14 @@ class BackupWritten(Outcome):
     """What the file contains. This is less than was planned if the backup had to end early."""
     size: int
     kept: previous.KeptBackup | None
-    """The earlier file, if it was kept under another name because the new one lacks something."""
+    """The earlier file, if it was kept under another name because it has something that the new file lacks."""
     pauses: Sequence[Pause] = ()
     """The periods for which instances were stopped to copy their volumes."""
 
 
 @dataclass
 class SaveFile(LocalOperation[SavePlan, BackupWritten]):
-    """Writes a backup or an export that has no volumes, and asks before replacing an earlier one."""
+    """Writes a backup or an export without volumes. If the file already exists, the user is asked first."""
 
     file: Path
     contents: Contents
@@ -68,7 +68,10 @@ class SaveFile(LocalOperation[SavePlan, BackupWritten]):
 def record_written(
     file: Path, contents: Contents, kept: previous.KeptBackup | None, pauses: Sequence[Pause] = ()
 ) -> BackupWritten:
-    """Record on this machine which revisions of its files were exported, and return the outcome."""
+    """Record which version of each local file was exported, and return the outcome.
+
+    A later `state import` uses that record to tell which machine has the newer file.
+    """
     control_machine.record_revisions(contents)
     return BackupWritten(contents=contents, size=file.stat().st_size, kept=kept, pauses=pauses)
 
@@ -76,7 +79,7 @@ def record_written(
 def collect(
     inventory: Path, cluster: DeclaredCluster | None = None, data: Data | None = None
 ) -> tuple[Contents, list[str]]:
-    """Return the contents for a new file, and lines that describe which of this machine's files it includes.
+    """Return the contents for a new file, and lines for the user that describe which local files are included.
 
     Raises MesosctlError if the inventory is invalid or a file cannot be read.
     """
@@ -107,20 +110,23 @@ def check_target(file: Path) -> bool:
 
 
 def fetch_cluster_data(context: ClusterReader, *, dry_run: bool) -> Data:
-    """Return the cluster's data from ZooKeeper, and update this machine's users and secret keys from the cluster.
+    """Return the cluster's data from ZooKeeper.
 
-    Raises RefusedError if a restore is unfinished, or if ZooKeeper has lost its data.
+    Unless this is a dry run, also update two local files from the cluster, so that the backup includes their latest
+    state: the list of users, and the keys that encrypt the apps' secrets. Raises RefusedError if a restore is
+    unfinished, or if ZooKeeper has lost its data.
     """
-    # In a secured cluster, this machine needs the certificates and passwords.
+    # To log in to a secured cluster, this machine needs the "vault" with the certificates and passwords.
     require_vault(context.cluster)
     with znodes.open_zookeeper(context.cluster) as zookeeper:
         data = trees.read_all(zookeeper, context.cluster)
 
     if trees.find_interrupted_restore(data) is not None or instances.find_unfilled_instances(data):
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
-    # A cluster without apps may have lost its data, and must then not be backed up as if it were empty.
+    # If the cluster has no apps, ZooKeeper may have lost its data. Such a cluster must not be backed up as if it were
+    # simply empty.
     if not trees.list_app_versions(data):
-        # Gather the hosts' facts over SSH, which show whether ZooKeeper had data before.
+        # Ask the hosts over SSH for their state ("facts"), which shows whether ZooKeeper had data before.
         with replace(context, action="backup").open_run() as run:
             run.gather()
         if loss := detect_lost_data(context.cluster, run.facts):

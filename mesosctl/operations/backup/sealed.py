@@ -5,15 +5,15 @@ A file is a header line, followed by the encrypted content:
     mesosctl-backup {"format": 1, "release": "0.3.0", "size": 4711, "salt": "…", "check": "…"}
     4711 bytes
 
-scrypt (RFC 7914) derives two keys from the passphrase and the salt. One encrypts the content with AES-256-GCM, which
-also authenticates the header line. `check` is an HMAC of the salt with the other key, and distinguishes a wrong
-passphrase from a damaged file. Each file has its own salt and therefore its own keys, so nonces need to be unique only
-within a file.
+scrypt (RFC 7914) derives two keys from the passphrase and the salt. The first key encrypts the content with
+AES-256-GCM, which also authenticates the header line. `check` is an HMAC of the salt with the second key, and
+distinguishes a wrong passphrase from a damaged file. Each file has its own salt and therefore its own keys, so nonces
+need to be unique only within a file.
 
-In format 2, any number of streams follow the content. They hold the data of persistent volumes. A stream is a series of
-frames of at most one megabyte, and ends with an empty frame. Each frame is its size in four bytes, and then its
-encrypted bytes. A frame's nonce contains the numbers of the stream and of the frame, so no frame can be dropped or
-moved unnoticed. A file without streams is written in format 1, which every release can read.
+In format 2, the content is followed by streams, which hold the data of persistent volumes. A stream is a series of
+frames of at most one megabyte, and ends with an empty frame. A frame consists of a four-byte size and the encrypted
+bytes. Its nonce contains the numbers of the stream and of the frame, so no frame can be dropped or moved unnoticed.
+A file without streams is written in format 1, so that older versions of mesosctl can read it.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class Head(msgspec.Struct, frozen=True):
 
     format: int
     release: str
-    """The release of mesosctl that wrote the file."""
+    """The version of mesosctl that wrote the file."""
     size: int
     """The number of bytes of the encrypted content."""
     salt: bytes
@@ -64,14 +64,17 @@ class Head(msgspec.Struct, frozen=True):
 
 
 class Version(msgspec.Struct, frozen=True):
-    """The fields that the header line has in every format."""
+    """The fields that the header line has in every format. They are read first, to recognize an unknown format."""
 
     format: int
     release: str = ""
 
 
 class Writer:
-    """Writes an encrypted file: the header and the content at once, and then one stream at a time. Raises OSError."""
+    """Writes an encrypted file. The constructor writes the header and the content, and `add_stream` appends a stream.
+
+    All methods may raise OSError.
+    """
 
     def __init__(self, file: BinaryIO, content: bytes, passphrase: Secret, *, has_streams: bool = False) -> None:
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
@@ -110,7 +113,9 @@ class Writer:
 
 
 class Streams:
-    """Reads the streams of an encrypted file in constant memory. All methods raise RefusedError if it is damaged."""
+    """Reads the streams of an encrypted file in constant memory. All methods raise RefusedError if the file is
+    damaged.
+    """
 
     def __init__(self, path: Path, passphrase: Secret, count: int) -> None:
         """Read the whole file once, to verify its `count` streams and to find where each begins."""
@@ -168,7 +173,7 @@ class Streams:
 def read(path: Path) -> bytes:
     """Return a file's header line and its encrypted content, without the streams.
 
-    Only what needs no passphrase is checked: the header and the size. Raises RefusedError.
+    Without the passphrase, only the header and the size can be checked. Raises RefusedError if either is wrong.
     """
     with _open_for_reading(path) as file:
         head_line, head = _parse_head(file.readline(MAX_HEAD_BYTES), path)
@@ -230,7 +235,7 @@ def _make_nonce(stream: int, frame: int) -> bytes:
 
 
 def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
-    """Return the header line at the start of `data`, both as raw bytes with its newline and decoded.
+    """Return the header line at the start of `data` in two forms: as raw bytes including the newline, and decoded.
 
     Raises RefusedError if the line is missing or invalid, or if the format is unknown.
     """

@@ -23,7 +23,7 @@ _INSTALL_KEYS_STEP = Step(Stage("secret-keys", "Keys of the apps' secrets", ()),
 
 
 def fetch(context: ClusterReader, data: Data) -> None:
-    """Copy the keys that only Marathon's hosts have to this machine, so that a backup includes them.
+    """Copy the keys from Marathon's hosts to this machine, so that a backup includes them.
 
     Prints a warning if the cluster has secrets but no key is found. Raises MesosctlError.
     """
@@ -31,7 +31,7 @@ def fetch(context: ClusterReader, data: Data) -> None:
     if not (marathons and trees.list_secrets(data)):
         return
 
-    # The facts of Marathon's hosts include the keys that they have.
+    # `gather` asks the hosts over SSH for their state (`run.facts`), which includes their keys.
     with context.on(*marathons).open_run() as run:
         run.gather()
     if not secret_key_file.add_secret_keys(context.cluster, run.facts, store=True).secret_keys:
@@ -47,9 +47,10 @@ def extract_keys(contents: Contents) -> SecretKeys:
 
 
 def check(cluster: Cluster, data: Data) -> None:
-    """Raise RefusedError if the backup has secrets but the cluster has them turned off, so apps could not get them.
+    """Raise RefusedError if the backup has secrets but this cluster has secrets turned off.
 
-    Secrets are on if mesosctl manages their keys (`are_used`), or if the inventory gives Marathon a key file itself.
+    The restored apps could not get their secrets. Secrets are on if mesosctl manages the keys (`are_used`), or if the
+    inventory itself gives Marathon a key file.
     """
     if trees.list_secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
         raise RefusedError(
@@ -59,7 +60,7 @@ def check(cluster: Cluster, data: Data) -> None:
 
 
 def install(context: ClusterWriter, keys: SecretKeys) -> None:
-    """Add a backup's keys to those on this machine and on Marathon's hosts. This is done before a restore."""
+    """Add a backup's keys to the key files on this machine and on Marathon's hosts. This is done before a restore."""
     if keys and are_used(context.cluster):
         secret_key_file.store_secret_keys(ClusterState(context.cluster.state_dir), keys)
         run_steps(context, [_INSTALL_KEYS_STEP], "Nothing was restored. Run this again.")

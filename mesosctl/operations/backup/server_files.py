@@ -3,8 +3,8 @@
 Recovery needs this, because a server that has lost its quorum answers no client. The server's state is its newest
 complete snapshot, plus the later transactions in its logs. A "zxid" is the id of a transaction.
 
-Both kinds of file use ZooKeeper's Jute encoding. See zookeeper.jute, `FileSnap` and `FileTxnLog` in its sources. The
-parts that are read here have not changed since ZooKeeper 3.4.
+Snapshots and logs use ZooKeeper's Jute encoding. See zookeeper.jute, `FileSnap` and `FileTxnLog` in ZooKeeper's source
+code. The parts that are read here have not changed since ZooKeeper 3.4.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from mesosctl.operations.backup.contents import Data, Nodes, Znode
 # ZooKeeper's codes for the types of transactions.
 _CREATE = (1, 15)
 _CREATE_CONTAINER_OR_TTL = (19, 21)
-"""These create container nodes and nodes with a time to live. Their records have no "ephemeral" flag."""
+"""The transactions that create container nodes and nodes with a time to live. They have no "ephemeral" flag."""
 _DELETE = (2, 20)
 _SET = 5
 _MULTI = 14
@@ -48,11 +48,13 @@ class DamagedFiles(MesosctlError):
 
 @dataclass(frozen=True, slots=True)
 class ServerState:
-    """The data that a ZooKeeper server has, and how recent they are."""
+    """A ZooKeeper server's data, and the position of that data in the history of transactions."""
 
     epoch: int
     zxid: int
-    """The id of the last transaction. A leader election prefers the later epoch, and then the later transaction."""
+    """The id of the last transaction. To choose a leader, ZooKeeper compares servers first by epoch and then by
+    zxid.
+    """
     nodes: dict[str, bytes]
     """The content of each node by its path. Ephemeral nodes are left out."""
 
@@ -71,7 +73,9 @@ class ServerState:
 def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
     """Read the state of a host's ZooKeeper server from its files. Raises DamagedFiles or TransportError."""
 
-    # A script reports its results as named values. `tell NAME VALUE` prints one, as a line that begins with `$n`.
+    # `ask_one` runs a shell script on the host. The script reports values in lines of the form `$n NAME VALUE`, where
+    # `$n` is a random marker. The shell function `tell NAME VALUE` prints such a line. `.all(NAME)` returns all values
+    # with that name.
     def run_script(body: str) -> PrintedValues:
         return ask_one(run, host, body, PrintedValues, timeout=run.options.host_timeout)
 
@@ -89,8 +93,8 @@ def fetch(run: Run, host: Host, server: ZooKeeperFacts) -> ServerState:
 def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState:
     """Rebuild a server's state by loading its newest complete snapshot and replaying the later transactions.
 
-    `paths` lists the server's files, and `read_file` returns the content of one. Only the needed files are read. Raises
-    DamagedFiles.
+    `paths` lists the server's files, and `read_file` returns the content of a file. Only the needed files are read.
+    Raises DamagedFiles.
     """
     zxid, nodes = _load_newest_snapshot(_list_by_zxid(paths, "snapshot"), read_file)
 
@@ -99,12 +103,13 @@ def load(paths: Sequence[str], read_file: Callable[[str], bytes]) -> ServerState
     first_needed = max((number for number, _ in logs if number <= zxid), default=0)
     for path in (path for number, path in logs if number >= first_needed):
         for number, kind, record in _parse_transactions(path, read_file(path)):
-            # The snapshot may already include a transaction later than its own zxid, but replaying that does no harm.
+            # A snapshot is written while transactions go on, so it may already include some transactions after its own
+            # zxid. Replaying such a transaction does no harm.
             if number > zxid:
                 zxid = number
                 _replay(nodes, kind, record)
 
-    # The upper 32 bits of a zxid are its epoch. The file `currentEpoch` may have a later one.
+    # The upper 32 bits of a zxid are its epoch. The file `currentEpoch` may have a later epoch.
     epoch_texts = [read_file(path).strip() for path in paths if PurePosixPath(path).name == "currentEpoch"]
     epoch = max([zxid >> 32, *(int(text) for text in epoch_texts if text.isdigit())])
     return ServerState(epoch, zxid, nodes)
@@ -166,7 +171,7 @@ def _load_newest_snapshot(
 
 
 def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
-    """Return the content of each persistent node in a snapshot by its path, or None if it is truncated or damaged."""
+    """Return the content of each persistent node in a snapshot, by path. Return None if the snapshot is damaged."""
     try:
         data = gzip.decompress(data) if path.endswith(".gz") else data
         jute, nodes = _Jute(data), {}
@@ -184,7 +189,7 @@ def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
             content = jute.buffer()
             # Skip the node's ACL number, transaction ids, times and versions.
             jute.take(52)
-            # Only an ephemeral node has a positive owner, which is a session id. Container nodes have a negative one.
+            # Only an ephemeral node has a positive owner, which is a session id. A container node has a negative owner.
             owner = jute.integer(8)
             if owner <= 0:
                 nodes[name] = content
@@ -198,9 +203,10 @@ def _parse_snapshot(path: str, data: bytes) -> dict[str, bytes] | None:
 
 
 def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jute]]:
-    """Yield the zxid, the type and a reader for the record of each transaction in a log.
+    """Yield a tuple for each transaction in a log: its zxid, its type, and a reader for the rest of its record.
 
-    The log ends at its padding, or where a crash has cut it off. Raises DamagedFiles for a wrong checksum.
+    The log ends where its zero padding begins, or where a crash has cut it off. Raises DamagedFiles for a wrong
+    checksum.
     """
     log = _Jute(data)
     try:
@@ -220,7 +226,7 @@ def _parse_transactions(path: str, data: bytes) -> Iterator[tuple[int, int, _Jut
 
 
 def _replay(nodes: dict[str, bytes], kind: int, record: _Jute) -> None:
-    """Apply one transaction to `nodes`. Ephemeral nodes are ignored, and so is a multi-transaction that failed."""
+    """Apply one transaction to `nodes`. Ephemeral nodes and failed multi-transactions are ignored."""
     if kind in (*_CREATE, *_CREATE_CONTAINER_OR_TTL):
         path, content = record.text(), record.buffer()
         record.skip_acl()

@@ -1,7 +1,7 @@
-"""Implements `mesosctl state import`, which lets this machine manage a cluster that was set up from another one.
+"""Implements `mesosctl state import`, which lets this machine manage a cluster that another machine has set up.
 
-It writes the inventory, keys and known hosts from a file made by `state export`, and contacts no host.
-`control_machine.py` decides which files to write, and writes them.
+The command reads an "export", a file made by `state export`, and writes its inventory, keys and known hosts to this
+machine. No host is contacted. `control_machine.py` decides which files to write, and writes them.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from mesosctl.operations.local import LocalOperation
 class StateImportPlan(Plan):
     files: Sequence[control_machine.ImportedFile]
     kept: Sequence[Path]
-    """The local files that differ from those in the export, but are not overwritten."""
+    """The local files that differ from their versions in the export, but are not overwritten."""
     tracked: Collection[Path]
-    """The files in `kept` that stay because git tracks them. The others stay because they are newer."""
+    """The files in `kept` that stay because git tracks them. The other files in `kept` stay because they are newer."""
     withheld: Mapping[str, Path]
-    """The personal SSH keys in the export that are not written. It maps their names in the export to local paths."""
+    """The personal SSH keys in the export that are not written, as a mapping from their names to local paths."""
 
     @property
     def takes_operator_key(self) -> bool:
@@ -37,15 +37,15 @@ class StateImportPlan(Plan):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StateImported(Outcome):
     missing: Sequence[Path]
-    """The files that the inventory refers to, and that neither the export nor this machine has."""
+    """The files that the inventory refers to, but that are missing both from the export and on this machine."""
 
 
 @dataclass
 class ImportState(LocalOperation[StateImportPlan, StateImported]):
     """The operation behind `state import`.
 
-    `contents` is the export, `inventory` is the path to which its inventory is written, and `accepted` has the ids that
-    the user gave to `--accept`.
+    `contents` is the export, and `inventory` is the path to which the export's inventory is written. `accepted` has the
+    ids that the user gave to `--accept`.
     """
 
     contents: Contents
@@ -83,5 +83,5 @@ class ImportState(LocalOperation[StateImportPlan, StateImported]):
         return StateImported(missing=control_machine.find_missing_files(self.inventory))
 
     def leave_unchanged(self) -> None:
-        """Record the import in the cluster's local state, although no file has to be written."""
+        """Record that the export was imported. This is called instead of `apply` if no file has to be written."""
         control_machine.apply([], self.contents, self.inventory)
