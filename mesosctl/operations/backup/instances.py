@@ -107,13 +107,13 @@ def find_instances_starting_empty(
     `unsaved` lists the instances whose volumes the backup lacks. Such an instance starts empty if its volumes no longer
     exist in the cluster either. `restored` is the state that the restore writes.
     """
-    known = trees.list_agent_ids(present)
-    keeping = {
+    known_agents = trees.list_agent_ids(present)
+    ids_with_volumes = {
         id
         for _, id, instance in trees.iter_instances(restored)
-        if _has_volumes(instance) and trees.can_stay(instance, known, on_agents)
+        if _has_volumes(instance) and trees.can_stay(instance, known_agents, on_agents)
     }
-    return [instance for instance in unsaved if instance.instance not in keeping]
+    return [instance for instance in unsaved if instance.instance not in ids_with_volumes]
 
 
 def find_unfilled_instances(data: Data, reason: str = HOLD_REASON_PREFIX) -> set[str]:
@@ -173,29 +173,32 @@ def _get_hold_reason(instance: Record) -> str:
     return str((instance.get("hold") or {}).get("reason", ""))
 
 
-def _has_moved(instance: Record, present: Record) -> bool:
+def _has_moved(instance: Record, present_instance: Record) -> bool:
     """Return whether the instance now has other volumes than in the backup.
 
     That happens if the instance has moved to another host, or if an earlier restore has filled new volumes.
     """
     return (
-        _has_volumes(present)
-        and present["goal"] != "Decommissioned"
-        and present["reservation"] != instance.get("reservation")
+        _has_volumes(present_instance)
+        and present_instance["goal"] != "Decommissioned"
+        and present_instance["reservation"] != instance.get("reservation")
     )
 
 
-def _move_to_present_place(instance: Record, present: Record) -> Record:
+def _move_to_present_place(instance: Record, present_instance: Record) -> Record:
     """Return the backup's instance with its present agent and volumes.
 
     The present task is kept too, if the app's version and the instance's goal are the same as in the backup.
     """
-    if (present["app"], present["goal"]) == (instance["app"], instance["goal"]):
-        return _drop_fields(present, *IN_PROGRESS_FIELDS)
-    return {**_strip_placement(instance, present), **{field: present[field] for field in PLACEMENT_FIELDS}}
+    if (present_instance["app"], present_instance["goal"]) == (instance["app"], instance["goal"]):
+        return _drop_fields(present_instance, *IN_PROGRESS_FIELDS)
+    return {
+        **_strip_placement(instance, present_instance),
+        **{field: present_instance[field] for field in PLACEMENT_FIELDS},
+    }
 
 
-def _strip_placement(instance: Record, present: Record) -> Record:
+def _strip_placement(instance: Record, present_instance: Record) -> Record:
     """Return the instance without its agent, volumes and tasks.
 
     The `incarnation` is a counter that is part of each task id. It is incremented so that task ids stay unique.
@@ -203,7 +206,7 @@ def _strip_placement(instance: Record, present: Record) -> Record:
     return {
         **_drop_fields(instance, *PLACEMENT_FIELDS, *TASK_FIELDS),
         "condition": "Reserved" if instance["goal"] == "Stopped" else "Scheduled",
-        "incarnation": max(instance["incarnation"], present.get("incarnation", 0)) + 1,
+        "incarnation": max(instance["incarnation"], present_instance.get("incarnation", 0)) + 1,
     }
 
 

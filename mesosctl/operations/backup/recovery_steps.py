@@ -56,7 +56,7 @@ def _list_losses_to_accept(context: ClusterReader) -> list[str]:
     return [disasters.LOST_DATA] if disasters.detect_lost_data(context.cluster, context.facts) else []
 
 
-def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
+def start_zookeeper(context: ClusterWriter, failure_advice: str) -> ClusterWriter:
     """Start ZooKeeper, even if it has lost its data, and return a context that skips the safety check for that loss.
 
     `failure_advice` is shown to the user if the start fails.
@@ -64,7 +64,7 @@ def start_zookeeper(context: ClusterWriter, otherwise: str) -> ClusterWriter:
     context = context.accepting(*_list_losses_to_accept(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _list_data_dir_resources)
     start_zookeeper_step = services.make_start_steps()[0]
-    run_steps(context, [directories, start_zookeeper_step], otherwise)
+    run_steps(context, [directories, start_zookeeper_step], failure_advice)
     return context
 
 
@@ -78,7 +78,7 @@ def _list_data_dir_resources(cluster: Cluster, host: Host, facts: Facts) -> list
     return [*(item for item in declared if isinstance(item, Directory)), *myid]
 
 
-def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> None:
+def run_steps(context: ClusterWriter, steps: Sequence[Step], failure_advice: str) -> None:
     """Apply the steps to the hosts. A failure on a host that runs only an agent causes just a warning.
 
     If a host with ZooKeeper, a master or Marathon fails, raise MesosctlError with `failure_advice` as its fix. That
@@ -86,11 +86,11 @@ def run_steps(context: ClusterWriter, steps: Sequence[Step], otherwise: str) -> 
     """
     report = context.apply_steps(steps)
     if report.interrupted:
-        context.events.warn(f"\n{otherwise}")
+        context.events.warn(f"\n{failure_advice}")
 
     server_reports = {
         name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & ESSENTIAL_ROLES
     }
-    raise_if_failed(replace(report, hosts=server_reports), otherwise)
+    raise_if_failed(replace(report, hosts=server_reports), failure_advice)
     if report.failures:
         context.events.warn(f"Continuing without {list_some(list(report.failures), 'hosts')}, where only agents run")

@@ -25,26 +25,28 @@ class Revision(NamedTuple):
         digest = hashlib.sha256(content).hexdigest()
         return self if digest == self.digest else Revision(self.number + 1, digest)
 
-    def is_news_to(self, noted: Revision) -> bool:
+    def is_news_to(self, recorded: Revision) -> bool:
         """Return whether this revision is new to a machine that has the revision `recorded`.
 
         If both have the same number but different content, this revision counts as new.
         """
-        return self.number >= noted.number and self != noted
+        return self.number >= recorded.number and self != recorded
 
 
-def parse(notes: bytes) -> dict[str, Revision]:
+def parse(recorded_json: bytes) -> dict[str, Revision]:
     """Return the recorded revisions by file name. The result is empty if the JSON is missing or damaged."""
     try:
-        return {name: Revision(int(number), str(digest)) for name, (number, digest) in json.loads(notes).items()}
+        return {
+            name: Revision(int(number), str(digest)) for name, (number, digest) in json.loads(recorded_json).items()
+        }
     except (ValueError, TypeError, AttributeError):
         return {}
 
 
-def compute_current(notes: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
+def compute_current(recorded_json: bytes, files: Mapping[str, bytes]) -> dict[str, Revision]:
     """Return the current revision of each file, which may have been edited since its revision was recorded."""
-    noted = parse(notes)
-    return {name: noted.get(name, Revision()).advance_to(content) for name, content in files.items()}
+    recorded = parse(recorded_json)
+    return {name: recorded.get(name, Revision()).advance_to(content) for name, content in files.items()}
 
 
 def format_notes(revisions: Mapping[str, Revision]) -> bytes:
