@@ -33,14 +33,16 @@ class LostLeadershipError(Exception):
 class MarathonLeadership:
     """This Marathon's part in the election, and what it knows about the leader.
 
-    It needs a running event loop, and the caller must run `election.run()` if there is an election.
+    Create it while an event loop is running. If the attribute `election` is not None, the caller must also run
+    `election.run()`.
     """
 
     def __init__(self, own: HostPort, zookeeper: ZooKeeperUrl | None, session_timeout: float) -> None:
         """Prepare the candidacy.
 
-        `own` is the address at which others reach this Marathon. Without `zookeeper`, there is no election, and this
-        Marathon is the only one. `session_timeout` is in seconds.
+        `own` is this Marathon's own address, at which clients and other Marathons reach it. Without `zookeeper`, there
+        is no election, and this Marathon always leads. `session_timeout` is the timeout of the ZooKeeper session, in
+        seconds.
         """
         self.own = str(own)
         """This Marathon's own address, as host:port."""
@@ -56,8 +58,9 @@ class MarathonLeadership:
 
     @property
     def elected(self) -> bool:
-        """Whether this Marathon has won the election and its lease from ZooKeeper is still valid, or is the only
-        one.
+        """Whether this Marathon has won the election, and its lease from ZooKeeper is still valid.
+
+        Without an election, this is always True.
         """
         return self.election is None or (self.election.leads and self.election.valid)
 
@@ -65,16 +68,16 @@ class MarathonLeadership:
     def serves(self) -> bool:
         """Whether this Marathon may answer requests for the cluster.
 
-        `ready` alone is not enough. A leader that was frozen, and was replaced meanwhile, still has `ready` set when it
-        wakes up.
+        `ready` alone is not enough. If a leader's process is suspended, another Marathon can take over meanwhile. The
+        old leader still has `ready` set when it resumes.
         """
         return self.ready and self.elected
 
     async def wait_until_certain(self) -> None:
-        """Wait for as long as another Marathon might be the leader.
+        """Wait until ZooKeeper confirms that this Marathon leads.
 
-        This returns when ZooKeeper confirms that this Marathon leads. If the leadership turns out to be lost, it never
-        returns, and the error from `hold` ends the program.
+        If the leadership turns out to be lost, this method never returns. `hold_until_lost` then raises an error that
+        ends the program.
         """
         while not self.elected:
             await asyncio.sleep(_CONFIRMATION_POLL_SECONDS)

@@ -28,11 +28,16 @@ log = logging.getLogger(__name__)
 async def forward_master_events(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
     """Handle the master's events one by one, forever.
 
-    Most go to the core. Two kinds of framework messages are special, and are recognized by a reserved executor id: an
-    agent's question about which Docker images to keep, and the master's description of an agent. All other messages are
-    published on the event bus.
+    Most events are passed to `marathon`, the core. Two kinds of framework messages are handled specially, and each has
+    a reserved executor id as its sender:
 
-    Raises AbortedError if the master has removed this framework, and RefusedError if it refuses the subscription.
+    - An agent asks which Docker images it must keep (`needed_images`).
+    - The master reports an agent's current host name, zone and attributes (`agent_news`).
+
+    All other framework messages are published on Marathon's event bus.
+
+    Raises AbortedError if the master has removed this framework, and RefusedError if the master refuses the
+    subscription.
     """
     images = NeededImages(marathon, context.writer.archive)
     turns = Turns()
@@ -52,7 +57,8 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
                 marathon.handle_status(status)
             case Event.Message(agent_id=agent_id, executor_id=needed_images.EXECUTOR_ID, data=data):
                 if answer := await images.answer(data):
-                    # If the answer is refused, no harm is done: the agent keeps its images.
+                    # If the master refuses this message, no harm is done: an agent that gets no answer keeps its
+                    # images.
                     with suppress(RefusedError):
                         await scheduler.message(agent_id, needed_images.EXECUTOR_ID, answer)
             case Event.Message(agent_id=agent_id, executor_id=agent_news.EXECUTOR_ID, data=data):
@@ -71,7 +77,7 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
                 log.warning("Failure of agent %s, executor %s", agent_id, executor_id)
             case Event.Error(message=message):
                 log.error("Error from the master: %s", message)
-        # Let other tasks run now and then, even if events keep coming without a pause.
+        # Let other asyncio tasks run every few milliseconds, even if events keep coming without a pause.
         await turns.give_way()
 
 
@@ -85,7 +91,8 @@ async def _handle_subscribed(event: Event.Subscribed, scheduler: Scheduler, cont
 
     This waits for the id to be stored, so that no task is launched under an id that a restart would forget.
     """
-    writer = context.writer  # writes to Marathon's store; its `archive` has what is stored
+    # The writer changes Marathon's store. `writer.archive` is an in-memory copy of the stored data.
+    writer = context.writer
     framework_id = event.framework_id.value
     is_new = writer.archive.framework_id != framework_id
     if is_new:

@@ -1,7 +1,8 @@
 """Converts Marathon's command-line flags into the settings that its parts need.
 
-These are the `Options` of the core (the part that decides what to run), the `Setup` with which app definitions are
-validated, and the FrameworkInfo and credential with which Marathon registers at the Mesos master.
+- `Options` configures the core, which is the part that decides what to run.
+- `Setup` determines which app definitions are valid.
+- The FrameworkInfo and the credential are sent to the Mesos master when Marathon registers.
 """
 
 from __future__ import annotations
@@ -39,19 +40,22 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     task_user: str | None = None
     """The default Unix user of tasks.
 
-    It is set in each task, and not in the FrameworkInfo, because the master keeps the user with which the framework
-    first registered.
+    Marathon sets this user in each task. A new value in the FrameworkInfo would have no effect, because the master
+    keeps the user from the framework's first registration.
     """
     group_users: bool = False
     """Whether the apps of each top-level group run as a Unix user of their own."""
     decline_seconds: float = 120.0
     """How long declined resources are not offered again."""
     revive_seconds: float | None = None
-    """The minimum time between two REVIVE calls. If it is None, Marathon adapts the pace to their cost."""
+    """The minimum time between two REVIVE calls, which ask the master for new offers.
+
+    If it is None, Marathon chooses the interval itself.
+    """
     launch_timeout: float = 300.0
     """How long a task may be staging before it is killed (`--task_launch_timeout`)."""
     confirm_timeout: float = 300.0
-    """How long the master may take to confirm a launch before it is given up (`--task_launch_confirm_timeout`)."""
+    """How long Marathon waits for the master to confirm a launch (`--task_launch_confirm_timeout`)."""
     reconcile_first: float = 15.0
     """The delay before tasks are first reconciled with the master."""
     reconcile_interval: float = 600.0
@@ -76,7 +80,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     local_port_max: int = 20000
     """One more than the highest service port that is assigned."""
     apache_mesos: bool = False
-    """Whether the agents are those of Apache Mesos, and not this project's."""
+    """Whether the agents run Apache Mesos, rather than mesosctl's own implementation of Mesos."""
     limits: ServerLimits = ServerLimits()
 
     @property
@@ -87,7 +91,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 def make_core_options(flags: MarathonFlags) -> Options:
     """Return the settings of the core, with the flags' milliseconds converted to seconds."""
     role = flags.mesos_role or "*"
-    # The flag that lists the roles takes precedence over the one that only names a behaviour.
+    # `--default_accepted_resource_roles` takes precedence over `--accepted_resource_roles_default_behavior`.
     roles_by_behavior = {"unreserved": "*", "reserved": role}
     roles_from_behavior = roles_by_behavior.get(flags.accepted_resource_roles_default_behavior or "", "")
     roles = (flags.default_accepted_resource_roles or roles_from_behavior).split(",")
@@ -143,7 +147,7 @@ def make_validation_setup(flags: MarathonFlags) -> Setup:
         reserves=role != "*" and flags.mesos_authentication_principal is not None,
         secrets=flags.secret_keys is not None,
         limits=flags.limits,
-        # This release can restore apps from a backup.
+        # Tells the mesosctl client that this Marathon is new enough to restore apps from a backup.
         restores_apps=True,
     )
 
@@ -151,7 +155,7 @@ def make_validation_setup(flags: MarathonFlags) -> Setup:
 def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> FrameworkInfo:
     """Return the FrameworkInfo with which Marathon subscribes to the master.
 
-    `own` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
+    `own_address` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
     """
     capabilities = [_CapabilityType.PARTITION_AWARE, _CapabilityType.REGION_AWARE]
     if "task_killing" in flags.features:
@@ -171,7 +175,8 @@ def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
-        # These labels ask for the agents' questions about needed Docker images, and the master's news about agents.
+        # These labels subscribe to two kinds of messages. Agents ask which Docker images are still needed, and the
+        # master reports each agent's host name, zone and attributes.
         labels=Labels((needed_images.LABEL, agent_news.LABEL)),
     )
 

@@ -1,8 +1,8 @@
 """Sends the health, readiness and port checks that Marathon itself makes on tasks.
 
-A "probe" is one attempt of such a check: one HTTP(S) request or one TCP connection. Marathon's core decides when to
-probe and what the result means. This module limits how many probes run at once, and shares that limit fairly among the
-apps.
+A port check tests whether a task listens on one of its ports. A "probe" is one attempt of any check: one HTTP(S)
+request or one TCP connection. Marathon's core decides when to probe and what the result means. This module limits how
+many probes run at once, and shares that limit fairly among the apps.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from mesosctl.runtime.marathon.fair_share import FairShare
 log = logging.getLogger(__name__)
 
 MAX_BODY_BYTES = 10_000
-"""The most bytes that are read of the response to a readiness check."""
+"""Of the response to a readiness check, only this many bytes are read."""
 _HANG_UP_SECONDS = 0.2
 """How long a port check waits to see whether the other side closes the connection at once."""
 
@@ -35,12 +35,12 @@ ProbeCallback = Callable[[Probe, ProbeResult], None]
 
 
 class Prober:
-    """Runs probes concurrently. It must be entered with `async with` before the first one is started."""
+    """Runs probes concurrently. Enter it with `async with` before starting a probe."""
 
     def __init__(self, at_once: int = 256) -> None:
         """Allow `at_once` probes at a time. The limit matters for a new leader, which has to probe all tasks."""
         self._queue: FairShare[tuple[Probe, ProbeCallback]] = FairShare(at_once)
-        """The waiting probes. It hands one out whenever one of the `at_once` slots is free."""
+        """The waiting probes. `take()` returns the next probe only while fewer than `at_once` probes are running."""
 
     async def __aenter__(self) -> Self:
         # Do not verify certificates. The certificates of tasks are seldom signed by a CA, and a check asks whether a
@@ -61,7 +61,7 @@ class Prober:
         self._start_waiting_probes()
 
     def _start_waiting_probes(self) -> None:
-        # The core's timers keep asking for probes until the program ends, even after the session is closed.
+        # During shutdown, the core's timers still ask for probes. Do not start any once the HTTP session is closed.
         while not self._session.closed and (queued := self._queue.take()):
             probe, on_result = queued
             task = start_one_off(self._run_probe(probe, on_result))
@@ -112,13 +112,18 @@ class Prober:
 
 def _describe_probe_error(probe: Probe, error: Exception) -> str:
     # This is the usual failure, for which the libraries' own messages are very long.
+    # A refused connection is the usual failure, and aiohttp's own message for it is very long.
     if getattr(error, "errno", None) == errno.ECONNREFUSED:
         return f"Connection refused by {HostPort(probe.host, probe.port)}"
     return str(error) or type(error).__name__
 
 
 async def _probe_tcp(probe: Probe) -> ProbeResult:
-    """Open a TCP connection and close it again. A port check also notes whether the other side hangs up at once."""
+    """Open a TCP connection and close it again.
+
+    A port check also notes whether the other side hangs up at once. Docker's proxy for a mapped port accepts every
+    connection, and hangs up if nothing listens behind it.
+    """
     reader, writer = await asyncio.open_connection(probe.host, probe.port)
     try:
         hung_up = probe.purpose is Purpose.PORT and await _hangs_up(reader)

@@ -1,11 +1,11 @@
 """Marathon's main program, which builds its parts from the flags and runs them.
 
-Every Marathon serves the REST API and takes part in the leader election. A Marathon that does not lead forwards
-requests to the leader. Once elected, it loads the stored state, subscribes to the Mesos master, and starts the "core"
-(the class `Marathon`), which keeps the apps running.
+Every Marathon serves the REST API and takes part in the leader election. The Marathon that is elected loads the stored
+state, subscribes to the Mesos master, and starts the "core". The core is the class `Marathon`, which keeps the apps
+running. The other Marathons forward their requests to the leader.
 
-The core does no I/O, and acts through `Effects`. The `Writer` stores its state, and `writer.archive` has what is
-stored. `Context` holds the parts that the API's handlers use.
+The core does no I/O itself, but calls `Effects` for that. The `Writer` stores the core's state, and `writer.archive` is
+an in-memory copy of the stored data. `Context` holds the objects that the API's handlers use.
 """
 
 from __future__ import annotations
@@ -66,13 +66,13 @@ FAILED = 107
 UNKNOWN_FLAG = 112
 
 _FRAMEWORK_REMOVED_TEXT = "removed"
-"""Part of the master's error message to a framework that was torn down, or was disconnected for too long."""
+"""A word in the master's error message if the framework was torn down, or was disconnected for too long."""
 
 
 async def run(flags: MarathonFlags) -> None:
-    """Serve the API, and lead when elected, until SIGTERM or SIGINT.
+    """Serve the API until SIGTERM or SIGINT, and act as the leader if this Marathon is elected.
 
-    Raises LostLeadershipError or another error that ends the program. `DAEMON` maps those to exit statuses.
+    Raises LostLeadershipError or another error that ends the program. `DAEMON` maps each error to an exit status.
     """
     zookeeper = _resolve_zookeeper_url(flags)
     port = flags.http_port if flags.http else flags.https_port
@@ -103,9 +103,9 @@ async def run(flags: MarathonFlags) -> None:
 
 
 async def _lead_when_elected(context: Context) -> None:
-    """Wait for the election, load the store, connect to the master, and run the core until an error ends it.
+    """Wait until this Marathon is elected. Then load the store, connect to the master, and run the core.
 
-    The API uses the core from the moment that `leadership.ready` is set.
+    The API starts to use the core when `leadership.ready` is set. The core runs until an error is raised.
     """
     flags, leadership, writer = context.flags, context.leadership, context.writer
     await leadership.wait()
@@ -164,15 +164,15 @@ async def _forget_framework(writer: Writer) -> None:
     The master has removed the old framework, and its tasks have ended with it.
     """
     writer.write(writer.archive.set_framework_id(None), then=lambda: None)
-    # The writer's loop has ended with the other parts, so run it again until this write is stored.
+    # `writer.run()` was cancelled when the master's error arrived. Run it again until this write is stored.
     await run_until_one_ends([writer.run(), writer.flush()])
 
 
 def _resolve_zookeeper_url(flags: MarathonFlags) -> ZooKeeperUrl | None:
     """Return the ZooKeeper URL from `--zk`, or None if the state is kept in a directory or in memory.
 
-    A `file://` path is either a file that contains the URL, or the directory for the state. Raises ValueError if the
-    flags are not valid, and OSError if that file cannot be read.
+    If `--zk` is a `file://` path, it names either a file that contains the URL, or the directory for the state. Raises
+    ValueError if the flags are not valid, and OSError if the file with the URL cannot be read.
     """
     text = flags.zk
     is_folder = False
@@ -205,7 +205,7 @@ def _create_storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leader
 def _load_tls(flags: MarathonFlags) -> Tls | None:
     """Return the TLS settings of Marathon's ports, or None for plain HTTP only.
 
-    Raises OSError, and ValueError if HTTP is disabled and there is no certificate for HTTPS.
+    Raises OSError if a file cannot be read, and ValueError if HTTP is disabled and there is no certificate for HTTPS.
     """
     tls: Tls | None = None
     if flags.ssl_keystore_path is not None or has_certificate(os.environ):
@@ -220,7 +220,7 @@ def _load_tls(flags: MarathonFlags) -> Tls | None:
 
 def _create_proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:
     """Return the proxy that forwards requests to the leader."""
-    # `plain_too` means that one port accepts both TLS and plain HTTP.
+    # The proxy needs TLS settings if HTTP is disabled, or if the HTTP port also accepts TLS (`plain_too`).
     client_settings = tls.client if tls and (tls.plain_too or not flags.http) else None
     return Proxy(
         leadership,
@@ -258,6 +258,7 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
             await create_site(
                 runner, flags.http_address or any_address, flags.http_port, http_port_tls, connections
             ).start()
+        # The HTTPS port is opened if there is a keystore, or if it is the only port.
         if tls and (flags.ssl_keystore_path is not None or not flags.http):
             await create_site(runner, flags.https_address or any_address, flags.https_port, tls, connections).start()
     except OSError:
@@ -280,4 +281,4 @@ DAEMON = Daemon(
     ),
     bad_flags_status=UNKNOWN_FLAG,
 )
-"""The description of this program for the common launcher, with the message and exit status for each error."""
+"""What the launcher needs to run this program. Each `Failure` maps errors to a message and an exit status."""

@@ -24,7 +24,8 @@ class TaskUsers(NamedTuple):
     def default(self, id: str) -> str | None:
         """Return the account for the app or pod with this id, or None if `--task_user` is not set.
 
-        Apps outside any group use the shared account. There may be thousands of them, too many for an account each.
+        Apps outside any group use the shared account. There may be thousands of such apps, too many for an account
+        each.
         """
         is_in_group = id.count("/") > 1
         group_account = self.find_group_account(id) if is_in_group else None
@@ -33,8 +34,8 @@ class TaskUsers(NamedTuple):
     def find_group_account(self, id: str) -> str | None:
         """Return the account of the top-level group in `id`, or None if groups have no accounts.
 
-        If the account's name would be too long, or the group's name has a dot, the name is cut to fit, its dots become
-        dashes, and it gets a digest as a suffix.
+        The account is usually called `TASK_USER-GROUP`. If that name is too long, or if the group's name has a dot, it
+        is adjusted: dots become dashes, the name is cut to fit, and a digest of the group's name is appended.
         """
         if not (self.by_group and self.shared):
             return None
@@ -44,6 +45,6 @@ class TaskUsers(NamedTuple):
         if len(name) <= _MAX_NAME_CHARACTERS and "." not in group:
             return name
 
-        # Group names cannot contain an underscore, so this never collides with the plain name of another group.
+        # Group names cannot contain an underscore, so an adjusted name never equals the account of another group.
         prefix = f"{self.shared}-{group.replace('.', '-')}"[: _MAX_NAME_CHARACTERS - _DIGEST_CHARACTERS - 1]
         return f"{prefix}_{hashlib.sha256(group.encode()).hexdigest()[:_DIGEST_CHARACTERS]}"

@@ -1,7 +1,7 @@
 """Builds the TLS settings for Marathon's own ports, and for the requests that it forwards to the leading Marathon.
 
-The key and certificates come from the Java keystore in `--ssl_keystore_path`. Without a keystore, Marathon uses the key
-and certificate that it presents to the Mesos masters (`LIBPROCESS_SSL_CERT_FILE`).
+The key and certificates come from the Java keystore in `--ssl_keystore_path`. Without a keystore, they come from the
+environment variables `LIBPROCESS_SSL_*`, which also configure Marathon's connection to the Mesos masters.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def load_marathon_tls(flags: MarathonFlags, environment: Mapping[str, str]) -> t
     allows TLS and plain HTTP on the same port.
     """
     environment_client = tls.load_client_tls(environment)
-    # With LIBPROCESS_SSL_SUPPORT_DOWNGRADE, plain HTTP is allowed beside TLS.
+    # `downgrades` is LIBPROCESS_SSL_SUPPORT_DOWNGRADE. If it is set, one port accepts both TLS and plain HTTP.
     plain_too = environment_client is not None and environment_client.downgrades
 
     path, password = flags.ssl_keystore_path, flags.ssl_keystore_password
@@ -72,9 +72,9 @@ def server_context(path: str, password: str | None) -> ssl.SSLContext:
 
 
 def client_context(path: str | None, password: str | None, *, ignore_hostname: bool) -> ssl.SSLContext:
-    """Return the context for requests to the leader.
+    """Return the SSL context for requests to the leader.
 
-    It trusts the system's CAs, and all certificates in the keystore at `path`.
+    The context trusts the system's CAs, and all certificates in the keystore at `path`.
     """
     context = client_tls.create_context()
     if path is not None:

@@ -1,22 +1,21 @@
 """Checks a requested change of apps, pods or groups, and carries it out if it is accepted.
 
-Every route of Marathon's API that writes such a definition goes through `TreeAdmission`. The steps are:
+Marathon keeps all these definitions in one *tree*: the root group with everything in it. A change consists of *edits*.
+Each edit is one definition to store, or one id to remove or restart. A *spec* is the definition of an app or a pod.
 
-1. Check that the caller may change these ids.
+Every route of Marathon's API that changes the tree goes through `TreeAdmission`. The steps are:
+
+1. Check that the caller may change these ids. A user (a "login") who is not an admin owns only certain groups.
 2. Apply the edits to a draft of the tree: parse them, check the limits, and validate them.
 3. Check the caller's rights to what the definitions contain, and that host names and DNS names are free.
 4. Plan the deployment.
 5. Check that the secrets exist, and that no other deployment locks the apps.
 6. Store the change.
 
-A real change stops at the first refusal. A dry run collects all refusals in a `ChangeReview`, and stores nothing.
 Steps 2 to 4 take time in proportion to the size of the tree, so they run in another thread.
 
-Words used here:
-- The *tree* is the root group with everything in it, and a *spec* is the definition of an app or a pod.
-- An *edit* is one definition to store, or one id to remove or restart.
-- A *refusal* is an error that rejects the change.
-- A *login* is the caller's user account. Unless it is an admin's, it may change only its *own* groups.
+A real change stops at the first refusal, that is, at the first error that rejects the change. A dry run collects all
+refusals in a `ChangeReview`, and stores nothing.
 """
 
 from __future__ import annotations
@@ -79,10 +78,10 @@ class Deployed(NamedTuple):
 
 
 class Rehearsed(NamedTuple):
-    """The result of one request in a dry run."""
+    """The result of one call of `TreeAdmission.dry_run`."""
 
     root: Group
-    """The tree after this request. The next request of the same dry run starts from it."""
+    """The tree as it would be after the edits. To try further edits on top, pass this tree to the next call."""
     restarted: Collection[str] = ()
     """The ids of the apps that the deployment would restart."""
 
@@ -99,7 +98,8 @@ class _Prepared(NamedTuple):
 class TreeAdmission:
     """Checks and carries out the changes of apps, pods and groups that one HTTP request asks for.
 
-    With `force`, a change overrides running deployments. It defaults to the query parameter `force`.
+    With `force`, a change overrides running deployments. If `force` is None, the request's query parameter `force`
+    decides.
     """
 
     def __init__(self, context: Context, request: web.Request, *, force: bool | None = None) -> None:
@@ -131,7 +131,7 @@ class TreeAdmission:
             _, planned, checks = await self._prepare_change(edits)
             for check in checks:
                 check()
-            # With `force`, this only raises if too many deployments are running.
+            # Call this only for its error. With `force=True`, it raises only if too many deployments are running.
             self._context.marathon.find_overridden(planned.deployment, force=True)
             return planned.deployment
 
@@ -157,9 +157,10 @@ class TreeAdmission:
         return Rehearsed(deployment.target, restarted)
 
     def cancel(self, id: str) -> Deployment | None:
-        """Cancel a deployment, if the caller may change its apps and restore their earlier definitions.
+        """Cancel a running deployment, and return a new deployment that reverts its changes.
 
-        Return the deployment that reverts it. With `force`, nothing is reverted and the result is None.
+        The caller must own the deployment's apps, and have the right to restore their earlier definitions. With
+        `force`, nothing is reverted and the result is None.
         """
         marathon = self._context.marathon
         matching = (progress.deployment for progress in marathon.deployments if progress.deployment.id == id)
@@ -175,8 +176,10 @@ class TreeAdmission:
     def kill(self, instances: Collection[Instance], *, scale: bool = False, wipe: bool = False) -> Deployment | None:
         """Kill instances, if the caller may change their apps.
 
-        With `scale`, the apps are scaled down, and that deployment is returned. Otherwise the result is None. Lowering
-        the number of instances needs none of the other checks of a change.
+        With `scale`, the apps are also scaled down, and the deployment that does so is returned. Otherwise the result
+        is None. With `wipe`, the instances' reservations are removed too.
+
+        Scaling down only lowers the number of instances, so the definitions are not validated again.
         """
         marathon, app_ids = self._context.marathon, sorted({instance.app_id for instance in instances})
         require_own(self._request, app_ids)
@@ -198,9 +201,9 @@ class TreeAdmission:
     async def _prepare_change(self, edits: Sequence[Edit]) -> _Prepared:
         """Validate and plan the edits on top of the current tree, in another thread.
 
-        Cancelling a deployment or killing tasks takes no lock, and can change the tree while the thread works. The
-        thread's result or error is then out of date, so the work is done again on the event loop, where nothing can
-        interfere.
+        The methods `cancel` and `kill` take no lock, so they can change the tree while the thread works. In that case
+        the thread's result or error is out of date. The work is then repeated on the event loop, where no other request
+        can interfere.
         """
         self._require_own(edits)
         root = self._context.marathon.root
@@ -232,8 +235,8 @@ class TreeAdmission:
     ) -> tuple[Group, Deployment | None]:
         """Apply the valid edits to the tree `root` and plan the deployment, recording refusals in `review`.
 
-        Return the new tree and its deployment, which is None if an error prevented planning. `id` is the app, pod or
-        group that the refusals are attributed to, or empty.
+        Return the new tree and its deployment. The deployment is None if an error prevented planning. The refusals are
+        attributed to the app, pod or group `blamed_id`, which is empty if there are several edits.
         """
         draft, new = self._create_draft(root), root
         review.apply(draft, edits)
@@ -259,8 +262,8 @@ class TreeAdmission:
     def _complete_tree(self, old: Group, drafted: Group) -> Group:
         """Check a drafted tree, assign its service ports, mark the apps that must not run as root, and return it.
 
-        Everything that differs from the old tree must belong to the caller. The limits are checked early, because they
-        bound the work of all later checks.
+        Everything that differs from the old tree must belong to the caller. The limits on the size of the tree are
+        checked early, so that a huge tree cannot make the later checks slow.
         """
         require_own_changes(self._request, old, drafted)
         _raise_if_violated(tree_excess(old, drafted, self._context.setup.limits))
@@ -272,8 +275,8 @@ class TreeAdmission:
     def _build_state_checks(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
         """Return the checks that the needed secrets exist, and that the caller may override running deployments.
 
-        These checks depend on other state of Marathon than the tree. They must therefore run right before the change,
-        with no `await` in between.
+        Secrets and deployments are not part of the tree, and other requests can change them at any `await`. So these
+        checks must run right before the change is made, with no `await` in between.
         """
         changed, restart_ids = find_touched_specs(old, new), _find_restart_ids(edits)
         specs_to_launch = [find_spec(new, id) for id in restart_ids]
@@ -285,7 +288,7 @@ class TreeAdmission:
             is_new_or_changed = before is None or not same_config(before, after)
             if not is_new_or_changed:
                 continue
-            # Only a caller who may use a secret may learn whether it exists.
+            # Do not reveal whether another group's secret exists. The rights checks refuse such a definition anyway.
             uses_foreign_secrets = login and find_foreign_secrets(login, secret_sources(after))
             if not uses_foreign_secrets:
                 specs_to_launch.append(after)
@@ -298,8 +301,9 @@ class TreeAdmission:
     def _build_rights_checks(self, old: Group, new: Group) -> list[_Check]:
         """Return the checks that the caller may use the privileges, VIPs and names in the changed definitions.
 
-        A definition whose configuration stays the same is not checked for privileges. So other users may scale, restart
-        and remove an admin's privileged app, as long as it runs what the admin defined.
+        Privileges and VIPs (virtual service addresses) are checked only if a definition is new or its configuration
+        changes. So a user who is not an admin may still scale, restart and remove a privileged app that an admin has
+        defined.
         """
         checks: list[_Check] = []
         if get_non_admin_login(self._request):
@@ -310,10 +314,11 @@ class TreeAdmission:
         return [*checks, partial(self._require_free_names, old, new)]
 
     def _require_free_names(self, old: Group, new: Group) -> None:
-        """Raise ValidationError if the change causes a conflict over the ingress's host names and ports, or DNS names.
+        """Raise ValidationError if the change claims a host name, port or DNS name that is already taken.
 
-        The ingress is the cluster's own load balancer. In a cluster without an ingress, or without its own DNS names,
-        the matching check is skipped for admins: another system with other rules may serve the names there.
+        Host names and ports are served by the ingress, the cluster's own load balancer. DNS names are served by the
+        cluster's own DNS service. A cluster may lack either service, and use another system with other rules. In that
+        case, an admin's change is not checked for the names of the missing service.
         """
         login, marathon = get_non_admin_login(self._request), self._context.marathon
         is_own = login.covers if login else lambda _: True  # whether the caller may change an id
@@ -328,7 +333,7 @@ class TreeAdmission:
     def _require_secrets(self, specs: Sequence[RunSpec | None]) -> None:
         """Raise ValidationError if any of these apps or pods refers to a secret that is not available.
 
-        Otherwise a running instance could be replaced by one that cannot get its secrets.
+        Without this check, a deployment could replace a running instance with a new instance that cannot start.
         """
         missing: list[Violation] = []
         for spec in filter(None, specs):
@@ -336,9 +341,9 @@ class TreeAdmission:
         _raise_if_violated(missing)
 
     def _is_unlocked(self, deployment: Deployment, review: ChangeReview, id: str) -> bool:
-        """Return whether the deployment could start now, given those that are running.
+        """Return whether the deployment could start now, despite the running deployments.
 
-        Record in `review` either the deployments that it would override, or the reason why it cannot start.
+        If it could, record in `review` which deployments it would override. Otherwise record the refusal.
         """
         try:
             review.overridden += self._context.marathon.find_overridden(deployment, force=self._force)
@@ -357,7 +362,7 @@ class TreeAdmission:
 
     @staticmethod
     def _passes(check: _Check, review: ChangeReview, id: str) -> bool:
-        """Run a check and return whether it passed. If not, record the refusal in `review`."""
+        """Run a check and return whether it passed. If it fails, record the refusal in `review`."""
         try:
             check()
         except ModelError as error:
@@ -367,7 +372,10 @@ class TreeAdmission:
 
     @asynccontextmanager
     async def _lock_changes(self) -> AsyncIterator[None]:
-        """Hold the lock that lets only one change be computed at a time, and count this change as pending."""
+        """Hold the lock that lets only one change be computed at a time.
+
+        `context.updates` counts the changes that hold the lock or wait for it. Marathon's metrics report that number.
+        """
         self._context.updates += 1
         try:
             async with self._context.changes:
@@ -379,9 +387,9 @@ class TreeAdmission:
 async def _prepare_in_thread(prepare: Callable[[], _Prepared]) -> _Prepared:
     """Call `prepare` in another thread, and return its result.
 
-    The event loop is deliberately blocked for up to `TURN_SECONDS` (a few milliseconds), which is enough for most
-    changes. A running loop would compete with the thread for the GIL, and would come back to this request only after
-    all its other work.
+    This deliberately blocks the event loop for up to `TURN_SECONDS` (a few milliseconds), and most changes are ready by
+    then. If the loop kept running, it would compete with the thread for the GIL. The loop would also resume this
+    request only after all its other work.
     """
     future = _PLANNING_THREAD.submit(prepare)
     futures.wait([future], TURN_SECONDS)

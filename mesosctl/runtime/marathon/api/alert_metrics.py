@@ -1,9 +1,11 @@
 """Computes the Prometheus metrics that the alerts about apps, pods and jobs use (docs/monitoring.md#alerts).
 
-Each `find_…` function yields the alert conditions that hold right now, and `add_conditions` turns them into samples for
-Marathon's metrics. A metric has a sample only while its condition holds, so an alerting rule needs no earlier sample to
-compare with. The label `reason` leaves out counts and times that change with every scrape, because each new value of a
-label creates a new series.
+Each `find_…` function yields the alert conditions that are true right now, and `add_conditions` turns them into
+samples. A metric has a sample only while its condition is true. So an alerting rule just tests whether the sample
+exists.
+
+The label `reason` must not contain counts or times that change with every scrape, because each new value of a label
+creates a new series.
 """
 
 from __future__ import annotations
@@ -20,9 +22,12 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, Ur
 from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
 
 MIN_REPORTED_SECONDS = 60
-"""A failed or missed run is reported at least this long, so that a quick success cannot hide it between two scrapes."""
+"""A job's failed or missed run is reported at least this long.
+
+Otherwise a successful run could clear the condition before Prometheus has scraped it.
+"""
 STALLED_SECONDS = 900
-"""A deployment without a ready instance after this long is reported as stuck, whatever it waits for."""
+"""A deployment that has no ready instance after this long is reported as stuck."""
 _MAX_REASON_CHARACTERS = 200
 
 _HELP_TEXTS = {
@@ -49,7 +54,8 @@ class AlertCondition(NamedTuple):
 def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     """Yield the alert conditions of an app or a pod: a crash loop, a running or stuck deployment, missing instances.
 
-    Missing instances are not reported during a deployment.
+    `diagnosis` is Marathon's summary of the state of that app or pod. Missing instances are not reported during a
+    deployment.
     """
     failing = diagnosis.failing  # how the app's tasks fail, if they do
     progress = diagnosis.deploying  # the progress of its deployment, if there is one
@@ -57,7 +63,8 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
     cause = diagnosis.message
     if failing and diagnosis.status == AppStatus.FAILING:
-        cause = f"tasks fail: {failing.ending}"  # such as "exit status 1"
+        # `ending` says how the tasks have ended, such as "exit status 1".
+        cause = f"tasks fail: {failing.ending}"
 
     # `CRASHES_UNTIL_FAILURE` is the number of consecutive crashes that counts as a crash loop.
     if failing and failing.in_a_row >= CRASHES_UNTIL_FAILURE:
@@ -65,14 +72,16 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 
     if progress:
         yield AlertCondition("deploying")
-        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS  # It is not waiting for the apps that it depends on.
+        # Waiting for the apps that this app depends on does not count as stalling.
+        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS
         is_stalled = has_its_turn and progress.seconds >= STALLED_SECONDS and not progress.ready
+        # `progress.stuck` is set if Marathon itself already considers the deployment failed.
         if progress.stuck or is_stalled:
             is_crashing = progress.waits_for == WaitsFor.CRASHES
             yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
         return
 
-    # `healthy` is None without health checks. `old` counts the instances of earlier versions.
+    # `healthy` is None if the app has no health checks. `old` counts the instances of the app's earlier versions.
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
     if available < counts.desired:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"
@@ -82,7 +91,8 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
 def find_url_conditions(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
     """Yield a condition if a required URL of an app is not served, or if it cannot be confirmed as served.
 
-    An app without ready instances is not reported as `not.served`, because other alerts cover it.
+    An app's labels ask for these URLs, and the ingress (the cluster's load balancer) serves them. An app without ready
+    instances is not reported as `not.served`, because other alerts cover that case.
     """
     if url := find_unserved_url(urls):
         yield AlertCondition("not.served", describe_unserved(url))
@@ -107,7 +117,7 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
     if job.schedule and state.missed:
         last_missed = state.missed[0]  # The newest comes first.
         launch_times = (run.tasks[0].staged_at for run in (*state.active, *state.finished) if run.tasks)
-        # A later run clears the alert, but only `MIN_REPORTED_SECONDS` after its launch.
+        # A run that was launched after the missed time clears the alert, `MIN_REPORTED_SECONDS` after that launch.
         if not any(last_missed.planned_at < launched_at <= now - MIN_REPORTED_SECONDS for launched_at in launch_times):
             yield AlertCondition("job.missing", last_missed.reason)
 
@@ -115,8 +125,11 @@ def find_job_conditions(job: JobSpec, state: JobState, now: float) -> Iterator[A
 def _find_failing_run(state: JobState, now: float) -> Run | None:
     """Return the run that makes a job count as failing, or None.
 
-    That is the last finished run if it failed, or any run that failed within `MIN_REPORTED_SECONDS`. With the restart
-    policy ON_FAILURE a run may never finish, so an active run whose tasks keep failing counts too.
+    Three kinds of runs count:
+
+    - An active run whose tasks keep failing. With the restart policy ON_FAILURE, such a run may never finish.
+    - The latest finished run, if it has failed.
+    - Any run that has failed within the last `MIN_REPORTED_SECONDS`.
     """
     for run in state.active:
         if sum(task.ended for task in run.tasks) >= CRASHES_UNTIL_FAILURE:

@@ -31,7 +31,7 @@ from mesosctl.runtime.marathon.api.views import Json, list_visible_instances, re
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.shared.marathon_model import App, collect_apps, find_group
 
-# Inside `AppTasks`, `list` means its method, so annotations there use these aliases.
+# The class `AppTasks` has a method named `list`, which hides the builtin. Its annotations use these aliases.
 Apps = list[App]
 Instances = list[Instance]
 Views = list[Json]
@@ -46,8 +46,8 @@ class AppTasks:
         if prefers_plain_text(request):
             return await make_task_table_response(self._context.marathon, self._select_apps(id))
 
-        # `Later` is a lazy list, which is rendered while the response is encoded. Concurrent requests share the
-        # response.
+        # Concurrent requests for the same URL share one response, which is built by calling `view`. `Later` is a lazy
+        # list: each task is rendered only while the response is encoded.
         def view() -> object:
             return {"tasks": Later(partial(render_task, self._context.marathon), self._select_instances(id))}
 
@@ -72,10 +72,10 @@ class AppTasks:
         return await self._kill(request, matching, {"task": self._render_tasks(matching)[0]})
 
     async def _kill(self, request: web.Request, instances: Instances, killed_view: Json) -> web.Response:
-        """Kill the instances, and respond with `killed_view` once the change is stored.
+        """Kill the instances, and respond with `killed_tasks_json` once the change is stored.
 
-        With `?scale=true`, the app is scaled down, and the response describes that deployment instead. With
-        `?wipe=true`, the reservations of the instances are removed too.
+        With `?scale=true`, the app is also scaled down, and the response describes the resulting deployment instead.
+        With `?wipe=true`, the reservations of the instances are removed too.
         """
         scale, wipe = read_query_flag(request, "scale"), read_query_flag(request, "wipe")
         if scale and wipe:

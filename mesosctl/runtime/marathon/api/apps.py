@@ -3,9 +3,11 @@
 This is part of Marathon's REST API. The handlers for an app's tasks are in `app_tasks.py`. A handler describes a change
 as an `Edit`, which `TreeAdmission` checks and carries out.
 
-When reading, an id that ends with `/*` means all apps of that group and of the groups below it. The query parameter
-`embed` chooses optional parts of an app's JSON, such as its tasks. A long list is a `Later`, which is rendered while
-the response is encoded. `context.archive` has the stored versions of apps.
+In a GET request, an id that ends with `/*` means all apps of that group and of the groups below it. The query parameter
+`embed` chooses optional parts of an app's JSON, such as its tasks. `context.archive` has the stored versions of apps.
+
+Large responses are encoded in pieces, so that other requests are served meanwhile. With `make_shared_response`,
+concurrent requests for the same URL also share one response, which is built by calling the local function `view`.
 """
 
 from __future__ import annotations
@@ -64,8 +66,9 @@ class Apps:
         }
         app_handlers = {"GET": self.show, "PUT": self.replace, "PATCH": self.patch, "DELETE": self.delete}
 
-        # Each pattern matches the rest of the path, and its groups become the handler's arguments. If a path is
-        # ambiguous, such as that of an app named /shop/tasks, `exists` prefers the reading with an existing app.
+        # Each pattern matches the rest of the path, and its groups become the handler's arguments. A path can be
+        # ambiguous: /shop/tasks may be an app, or the tasks of the app /shop. In that case `exists` is used to choose
+        # the id of an app that exists.
         return make_routes_below(
             PATH,
             [
@@ -167,8 +170,8 @@ class Apps:
     async def _change_one(self, request: web.Request, id: str, presence: Presence, *, is_partial: bool) -> web.Response:
         """Create or update the app with this id from the request's body. The status is 201 if the app is new.
 
-        `presence` says whether the app must already exist. With `is_partial`, the app keeps the fields that the body
-        leaves out.
+        `presence` says whether the app must already exist. With `is_partial`, a field that the body leaves out keeps
+        its current value.
         """
         raw = _require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
@@ -203,6 +206,7 @@ class Apps:
         return deployment
 
     def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:
+        """Return the apps as a lazy list. Each app is rendered only while the response is encoded."""
         return Later(lambda app: render_app(self._context, app, embed), selected)
 
     def _get_app(self, id: str) -> App:

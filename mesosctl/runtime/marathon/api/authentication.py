@@ -26,8 +26,8 @@ _SIGNED_ADDRESS = web.RequestKey("voucher", str)
 def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
     """Return a middleware that checks each request's credentials, and determines the client's address.
 
-    Credentials are only required if users are configured with `--logins`, or with `--http_credentials` and
-    `--http_logins`. Raise ValueError if these flags are malformed.
+    Credentials are required only if the flags configure users: with `--logins`, or with `--http_credentials` and
+    optionally `--http_logins`. Raise ValueError if these flags are malformed.
     """
     passwords = _read_passwords(flags)
     logins = Logins(flags.logins, passwords) if flags.logins or passwords else None
@@ -38,9 +38,10 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
         if logins and not await logins.authenticate(request):
             return web.json_response({"message": "Invalid username or password."}, status=401, headers=challenge)
 
-        # The signing key is a hash of the caller's password. All Marathons know the hashes, and the caller cannot
-        # compute them without their salts. A user without hashes has the password itself as the key. A user can have
-        # several passwords: any of their keys is accepted, and the first one signs.
+        # The client's address is signed with the stored hash of the caller's password. All Marathons know that hash,
+        # but the caller cannot compute it without the salt. Users from `--http_credentials` and `--http_logins` have no
+        # stored hash, so their password itself is the key. A user can have several passwords, and thus several keys.
+        # The first key signs, and a signature by any of the keys is accepted.
         login = login_of(request)
         keys = (login.hashes or passwords[login.name]) if login else ("",)
 

@@ -34,8 +34,9 @@ async def warn_of_unknown_fields(request: web.Request, response: web.StreamRespo
 def adapt_json_for_client(request: web.Request, json: bytes) -> bytes:
     """Return encoded JSON, without the `resourceLimits` of apps if the client is marathon-python.
 
-    That library fails on a list of apps if a single app has a field that the library does not know. The library is
-    recognized by its headers. The field is kept for pods, and if the query asks for it, as in `?embed=resourceLimits`.
+    marathon-python cannot read a list of apps if any app has this field. The library is recognized by the headers that
+    it sends. The field is kept in responses about pods. It is also kept if the query asks for it, as in
+    `?embed=resourceLimits`.
     """
     headers = request.headers
     is_marathon_python = headers.get(hdrs.USER_AGENT, "").startswith("python-requests/") and (
