@@ -129,15 +129,15 @@ class MarathonLeadership:
             self.election.changed.clear()
 
 
-def _make_candidate_info(own: HostPort) -> MasterInfo:
+def _make_candidate_info(own_address: HostPort) -> MasterInfo:
     """Return the data that a candidate stores in ZooKeeper. It has the same form as a Mesos master's."""
     return MasterInfo(
         id=str(uuid.uuid4()),
-        ip=ip_number(own.host),
-        port=own.port,
-        hostname=own.host,
+        ip=ip_number(own_address.host),
+        port=own_address.port,
+        hostname=own_address.host,
         version=VERSION,
-        address=Address(hostname=own.host, port=own.port),
+        address=Address(hostname=own_address.host, port=own_address.port),
     )
 
 

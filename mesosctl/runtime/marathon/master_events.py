@@ -40,7 +40,7 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
     subscription.
     """
     images = NeededImages(marathon, context.writer.archive)
-    turns = Turns()
+    time_slices = Turns()
 
     async for event in scheduler:
         match event:
@@ -78,7 +78,7 @@ async def forward_master_events(scheduler: Scheduler, marathon: Marathon, contex
             case Event.Error(message=message):
                 log.error("Error from the master: %s", message)
         # Let other asyncio tasks run every few milliseconds, even if events keep coming without a pause.
-        await turns.give_way()
+        await time_slices.give_way()
 
 
 def _find_master_region(event: Event.Subscribed) -> str | None:

@@ -152,7 +152,7 @@ def make_validation_setup(flags: MarathonFlags) -> Setup:
     )
 
 
-def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> FrameworkInfo:
+def make_framework_info(flags: MarathonFlags, own_address: str, framework_id: str | None) -> FrameworkInfo:
     """Return the FrameworkInfo with which Marathon subscribes to the master.
 
     `own_address` is this Marathon's host:port. `framework_id` is the id that an earlier leader has stored, if any.
@@ -171,9 +171,9 @@ def make_framework_info(flags: MarathonFlags, own: str, framework_id: str | None
         failover_timeout=flags.failover_timeout,
         checkpoint=flags.checkpoint,
         role=flags.mesos_role,
-        hostname=own.rpartition(":")[0].strip("[]"),
+        hostname=own_address.rpartition(":")[0].strip("[]"),
         principal=flags.mesos_authentication_principal,
-        webui_url=flags.webui_url or f"{scheme}://{own}",
+        webui_url=flags.webui_url or f"{scheme}://{own_address}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in capabilities),
         # These labels subscribe to two kinds of messages. Agents ask which Docker images are still needed, and the
         # master reports each agent's host name, zone and attributes.

@@ -96,10 +96,10 @@ async def run(flags: MarathonFlags) -> None:
         for signal_number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(signal_number, stop.set)
 
-        parts: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead_when_elected(context)]
+        coroutines: list[Coroutine[Any, Any, object]] = [stop.wait(), _lead_when_elected(context)]
         if leadership.election:
-            parts.append(leadership.election.run())
-        await run_until_one_ends(parts)
+            coroutines.append(leadership.election.run())
+        await run_until_one_ends(coroutines)
 
 
 async def _lead_when_elected(context: Context) -> None:
@@ -127,8 +127,8 @@ async def _lead_when_elected(context: Context) -> None:
         )
 
         effects = Effects(scheduler, writer, context.bus, prober)
-        keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
-        secrets = SecretStore(writer.archive.secrets, keys, apache_mesos=flags.apache_mesos)
+        read_secret_keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
+        secrets = SecretStore(writer.archive.secrets, read_secret_keys, apache_mesos=flags.apache_mesos)
         marathon = Marathon(make_core_options(flags), LoopClock(), effects, secrets=secrets)
         effects.probed = marathon.handle_probe_result
         marathon.start(writer.archive.snapshot())
@@ -139,7 +139,7 @@ async def _lead_when_elected(context: Context) -> None:
         log.info("This Marathon is now the leader")
 
         try:
-            parts = [
+            coroutines = [
                 writer.run(),
                 effects.run(),
                 leadership.hold(),
@@ -148,8 +148,8 @@ async def _lead_when_elected(context: Context) -> None:
             if flags.event_subscriber == HTTP_CALLBACK:
                 flag_urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
                 unique_urls = list(dict.fromkeys([*flag_urls, *writer.archive.subscribers]))
-                parts.append(context.callbacks.run(unique_urls))
-            await run_until_one_ends(parts)
+                coroutines.append(context.callbacks.run(unique_urls))
+            await run_until_one_ends(coroutines)
         except AbortedError as error:
             if _FRAMEWORK_REMOVED_TEXT in str(error):
                 await _forget_framework(writer)

@@ -231,7 +231,7 @@ class TreeAdmission:
         return _Prepared(draft, self._plan_update(root, new, edits), self._build_state_checks(root, new, edits))
 
     def _prepare_dry_run(
-        self, root: Group, edits: Sequence[Edit], review: ChangeReview, id: str
+        self, root: Group, edits: Sequence[Edit], review: ChangeReview, blamed_id: str
     ) -> tuple[Group, Deployment | None]:
         """Apply the valid edits to the tree `root` and plan the deployment, recording refusals in `review`.
 
@@ -244,10 +244,10 @@ class TreeAdmission:
         try:
             new = self._complete_tree(root, draft.tree)
             for check in self._build_rights_checks(root, new):
-                self._passes(check, review, id)
+                self._passes(check, review, blamed_id)
             return new, self._plan_update(root, new, edits).deployment
         except ModelError as error:
-            review.refuse(error, id)
+            review.refuse(error, blamed_id)
             return new, None
 
     def _plan_update(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
@@ -340,7 +340,7 @@ class TreeAdmission:
             missing += (replace(problem, id=spec.id) for problem in self._context.marathon.secrets.violations(spec))
         _raise_if_violated(missing)
 
-    def _is_unlocked(self, deployment: Deployment, review: ChangeReview, id: str) -> bool:
+    def _is_unlocked(self, deployment: Deployment, review: ChangeReview, blamed_id: str) -> bool:
         """Return whether the deployment could start now, despite the running deployments.
 
         If it could, record in `review` which deployments it would override. Otherwise record the refusal.
@@ -352,21 +352,23 @@ class TreeAdmission:
             message = f"an earlier deployment is still in progress: {', '.join(running)}"
             fix = "wait for it, cancel it, or force the change"
             review.refusals.append(
-                Finding(Code.LOCKED, id, field="/", message=message, fix=fix, status=409, deployments=running)
+                Finding(Code.LOCKED, blamed_id, field="/", message=message, fix=fix, status=409, deployments=running)
             )
         except TooManyDeploymentsError:
-            review.refusals.append(Finding(Code.OVER_LIMIT, id, field="/", message=TOO_MANY_DEPLOYMENTS, status=403))
+            review.refusals.append(
+                Finding(Code.OVER_LIMIT, blamed_id, field="/", message=TOO_MANY_DEPLOYMENTS, status=403)
+            )
         else:
             return True
         return False
 
     @staticmethod
-    def _passes(check: _Check, review: ChangeReview, id: str) -> bool:
+    def _passes(check: _Check, review: ChangeReview, blamed_id: str) -> bool:
         """Run a check and return whether it passed. If it fails, record the refusal in `review`."""
         try:
             check()
         except ModelError as error:
-            review.refuse(error, id)
+            review.refuse(error, blamed_id)
             return False
         return True
 

@@ -73,8 +73,8 @@ def find_app_conditions(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     if progress:
         yield AlertCondition("deploying")
         # Waiting for the apps that this app depends on does not count as stalling.
-        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS
-        is_stalled = has_its_turn and progress.seconds >= STALLED_SECONDS and not progress.ready
+        dependencies_done = progress.waits_for != WaitsFor.OTHER_APPS
+        is_stalled = dependencies_done and progress.seconds >= STALLED_SECONDS and not progress.ready
         # `progress.stuck` is set if Marathon itself already considers the deployment failed.
         if progress.stuck or is_stalled:
             is_crashing = progress.waits_for == WaitsFor.CRASHES

@@ -71,7 +71,7 @@ class AppTasks:
             raise make_unknown_task_error(task_id)
         return await self._kill(request, matching, {"task": self._render_tasks(matching)[0]})
 
-    async def _kill(self, request: web.Request, instances: Instances, killed_view: Json) -> web.Response:
+    async def _kill(self, request: web.Request, instances: Instances, killed_tasks_json: Json) -> web.Response:
         """Kill the instances, and respond with `killed_tasks_json` once the change is stored.
 
         With `?scale=true`, the app is also scaled down, and the response describes the resulting deployment instead.
@@ -84,7 +84,11 @@ class AppTasks:
         # `TreeAdmission` checks that the caller may change these apps.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
-        return make_deployment_response(request, deployment) if deployment else make_json_response(request, killed_view)
+        return (
+            make_deployment_response(request, deployment)
+            if deployment
+            else make_json_response(request, killed_tasks_json)
+        )
 
     def _select_apps(self, id: str) -> Apps:
         """Return the app with this id, or for `/group/*` all apps of the group. Raise a 404 error if it is unknown."""

@@ -135,15 +135,15 @@ class Apps:
 
     async def create(self, request: web.Request) -> web.Response:
         """Create an app, and respond with it. The headers give its location and the id of its deployment."""
-        raw = _require_object(await read_definition(request, "app"))
-        id = read_id(raw)
-        deployment = await self._deploy(request, Edit("app", id, raw, Presence.NEW))
+        definition = _require_object(await read_definition(request, "app"))
+        id = read_id(definition)
+        deployment = await self._deploy(request, Edit("app", id, definition, Presence.NEW))
 
         app = find_app(deployment.target, id)
         assert app is not None
-        view = render_app(self._context, app, {COUNTS, TASKS})
-        view["deployments"] = [{"id": deployment.id}]
-        response = await make_response_in_pieces(request, view, status=201)
+        app_body = render_app(self._context, app, {COUNTS, TASKS})
+        app_body["deployments"] = [{"id": deployment.id}]
+        response = await make_response_in_pieces(request, app_body, status=201)
         return add_deployment_headers(response, deployment, location=f"{PATH}{id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
@@ -173,25 +173,25 @@ class Apps:
         `presence` says whether the app must already exist. With `is_partial`, a field that the body leaves out keeps
         its current value.
         """
-        raw = _require_object(await read_definition(request, "app")) | {"id": id}
+        definition = _require_object(await read_definition(request, "app")) | {"id": id}
         is_new = id not in self._context.marathon.apps
-        deployment = await self._deploy(request, Edit("app", read_id(raw), raw, presence, is_partial))
+        deployment = await self._deploy(request, Edit("app", read_id(definition), definition, presence, is_partial))
         if is_new:
             return make_deployment_response(request, deployment, status=201, location=f"{PATH}{id}")
         return make_deployment_response(request, deployment)
 
     async def _change_many(self, request: web.Request, presence: Presence, *, is_partial: bool) -> web.Response:
         """Create or update all apps in the request's body, a JSON array, in a single deployment."""
-        raws = await read_definition(request, "app")
-        if not isinstance(raws, list):
+        definitions = await read_definition(request, "app")
+        if not isinstance(definitions, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
 
-        raws = [_require_object(raw, f"/({index})") for index, raw in enumerate(raws)]
-        for index, raw in enumerate(raws):
-            if not read_id(raw):
+        definitions = [_require_object(definition, f"/({index})") for index, definition in enumerate(definitions)]
+        for index, definition in enumerate(definitions):
+            if not read_id(definition):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
 
-        edits = [Edit("app", read_id(raw), raw, presence, is_partial) for raw in raws]
+        edits = [Edit("app", read_id(definition), definition, presence, is_partial) for definition in definitions]
         return make_deployment_response(request, await self._deploy(request, *edits))
 
     async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:

@@ -45,10 +45,12 @@ def make_authentication_middleware(flags: MarathonFlags) -> Middleware:
         login = login_of(request)
         keys = (login.hashes or passwords[login.name]) if login else ("",)
 
-        claim = request.headers.get(CLIENT_HEADER, "")  # "ADDRESS SIGNATURE"
-        address = claim.rpartition(" ")[0]
+        header = request.headers.get(CLIENT_HEADER, "")  # "ADDRESS SIGNATURE"
+        address = header.rpartition(" ")[0]
         has_valid_signature = (
-            claim.isascii() and claim and any(hmac.compare_digest(claim, _sign_address(address, key)) for key in keys)
+            header.isascii()
+            and header
+            and any(hmac.compare_digest(header, _sign_address(address, key)) for key in keys)
         )
         if has_valid_signature:
             # Put the real client's address into the audit log, and not that of the forwarding Marathon.
