@@ -1,8 +1,7 @@
 """Reads the output of all instances of an app or pod for `mesosctl app logs`, like `tail` and `tail -f`.
 
-A "source" is one task whose files can be read. `source.task` describes the task, and `source.task.task` is its id.
-`logs.py` finds the sources and reads single files. This module chooses which sources to show, polls them, and picks up
-tasks that start later.
+A "source" is one task whose files can be read, and `source.task.task` is that task's id. `logs.py` finds the sources
+and reads single files. This module chooses which sources to show, polls them, and picks up tasks that start later.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ POLL_SECONDS = 1.0
 FAILURES_BEFORE_REPORT = 5
 """How many attempts in a row to read a file must fail before the error is reported."""
 _MARATHON_KEY = ""
-"""The key under which failures to reach Marathon itself are counted, in place of a task id."""
+"""The key under which `LogStream` counts its failures to reach Marathon. Its other keys are task ids."""
 
 
 @frozen(kw_only=True)
@@ -30,17 +29,20 @@ class LogLines:
 
     source: LogSource
     file_number: int
-    """The index of the file among the names that are being read."""
+    """The index of the file in the list of file names, such as 1 for stderr in ("stdout", "stderr")."""
     lines: Sequence[str]
     needs_label: bool
     """Whether the lines need a label with their source, because they could be mistaken for another instance's."""
 
 
 class LogStream:
-    """Reads the files `names` of those tasks of the app `id` whose task id contains `part`.
+    """Reads some files from the sandboxes of an app's tasks.
 
-    The methods yield lines, and also any errors after which they continue. The constructor raises NotFound if there is
-    no such app.
+    `id` is the app's id, and `names` are the file names. Only tasks whose id contains the text `part` are read.
+    `follows` says that the caller will go on to `follow_new_lines`.
+
+    The methods yield lines. They also yield errors, and then continue. The constructor raises NotFound if there is no
+    such app.
     """
 
     def __init__(self, logs: TaskLogs, id: str, names: Sequence[str], part: str, *, follows: bool) -> None:
@@ -59,7 +61,11 @@ class LogStream:
         self._running = [source for source in sources if not source.ended]
         crashed = [source for source in sources if source.crashed]
         self._initial_sources = [*self._running, *crashed] or sources[:1]
-        """The sources to begin with: the running tasks and a recently crashed one, or else the latest that exited."""
+        """The sources to begin with.
+
+        They are the running tasks, plus the task that crashed recently. If there are none of these, the task that
+        exited last is used.
+        """
 
     @property
     def is_empty(self) -> bool:
@@ -67,6 +73,7 @@ class LogStream:
 
     @property
     def has_failed(self) -> bool:
+        """Whether the latest attempt to read some task's files, or to reach Marathon, has failed."""
         return bool(self._failures)
 
     def read_last_lines(self, count: int) -> Iterator[LogLines | MesosctlError]:
@@ -76,15 +83,17 @@ class LogStream:
                 for number, reader in enumerate(self._open_readers(source)):
                     lines = reader.last(count)
                     if not self._follows:
-                        lines = lines + reader.end()  # the unfinished last line, if any
+                        # `end` returns the unfinished last line, if any.
+                        lines = lines + reader.end()
                     yield self._make_log_lines(source, number, lines)
             except MesosctlError as error:
-                # The agent may not know a task that is still staging (`young`). When following, it is tried again
-                # later.
+                # A task that is still staging (`young`) may not be known to its agent yet. When following, do not
+                # report that, because the task is tried again later.
                 if not self._follows or not source.task.young:
                     yield add_advice(error)
-                # The sandbox of an ended task may have been deleted. If other tasks run, that does not make the command
-                # fail. Any other error counts as a failure that has already been reported.
+                # The sandbox of an ended task may have been deleted. That does not make the command fail if other tasks
+                # are running. For any other error, set the count to the limit. The command then fails, but the error is
+                # not reported again.
                 if self._running and source.ended:
                     self._readers.pop(source, None)
                 else:
@@ -117,9 +126,7 @@ class LogStream:
             yield from self._report_if_persistent(source.task.task, error)
 
     def _open_new_tasks(self) -> set[str]:
-        """Start reading the tasks that have appeared since the last poll. Return the ids of all tasks that still
-        run.
-        """
+        """Start reading the tasks that have appeared since the last poll, and return the ids of all running tasks."""
         sources = self._list_sources()
         for source in sources:
             if source.task.task not in self._seen:
@@ -135,7 +142,7 @@ class LogStream:
         return self._readers[source]
 
     def _make_log_lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
-        """Wrap lines from a file as `LogLines`, after removing the executor's own messages from stderr."""
+        """Wrap lines from a file as `LogLines`. The executor's own messages ("chatter") are removed from stderr."""
         is_default_stderr = self._names == STREAMS and STREAMS[file_number] == "stderr"
         # If the user has asked for a file by name, it is shown unfiltered.
         if is_default_stderr:
@@ -145,9 +152,9 @@ class LogStream:
         return LogLines(source=source, file_number=file_number, lines=lines, needs_label=needs_label)
 
     def _report_if_persistent(self, task: str, error: MesosctlError) -> Iterator[MesosctlError]:
-        """Count a failure, and yield its error only when it has occurred `FAILURES_BEFORE_REPORT` times in a row.
+        """Count a failure, and yield its error only when `FAILURES_BEFORE_REPORT` attempts in a row have failed.
 
-        The first failures are expected for a new task, because its agent learns of it later than Marathon does.
+        The first failures are expected for a new task, because Marathon lists the task before its agent knows it.
         """
         self._failures[task] += 1
         if self._failures[task] == FAILURES_BEFORE_REPORT:

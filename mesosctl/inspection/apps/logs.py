@@ -1,8 +1,8 @@
-"""Finds the tasks of an app or pod, including one that has just crashed, and reads their output.
+"""Finds the tasks of an app or pod, including a task that has just crashed, and reads their output.
 
-`app logs` uses this, and so do the commands that show why an app is failing. The output is read through Marathon if it
-can serve logs, so that a user needs only Marathon's address and credentials. Otherwise it is read from the task's
-sandbox on the agent.
+This module serves `app logs`, and the commands that show why an app is failing. If Marathon can serve logs, the output
+is read through Marathon, so that a user needs only Marathon's address and credentials. Otherwise the output is read
+from the task's sandbox on the agent.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from mesosctl.transport import TransportError
 
 STREAMS = ("stdout", "stderr")
 RECENT_SECONDS = 600.0
-"""For how long after its crash a task's output is shown along with that of the running tasks."""
+"""For how many seconds after a crash the crashed task's output is shown besides the running tasks' output."""
 EXCERPT_LINES = 12
 EXCERPT_COLUMNS = 300
 
@@ -33,7 +33,7 @@ class LogSource:
     """A task whose output can be read: an instance of an app, or one container of a pod."""
 
     task: Instance
-    """The task, described like an instance of its own. `task.task` is the task's id."""
+    """The task's id (`task.task`), host and agent. The class `Instance` is used even for one container of a pod."""
     container: str = ""
     ended: bool = False
     crashed: bool = False
@@ -60,11 +60,11 @@ class LogExcerpt:
 
     files: tuple[FileEnd, ...] = ()
     error: MesosctlError | None = None
-    """Why the output could not be read, if so."""
+    """Why the output could not be read, or None if it was read."""
 
 
 class FileTail(Protocol):
-    """Reads a task's file piece by piece. `Tail` does so from the agent, and `_MarathonTail` through Marathon."""
+    """Reads a task's file piece by piece. `Tail` reads from the agent, and `_MarathonTail` through Marathon."""
 
     def last(self, lines: int) -> list[str]:
         """Return this many complete lines from the end of the file."""
@@ -82,8 +82,8 @@ class FileTail(Protocol):
 class TaskLogs:
     """Lists the tasks of an app or pod, and opens their files through Marathon or on the agents.
 
-    `agents` is called to connect to the agents, only when they are needed. With `direct`, files are always read from
-    the agents.
+    `agents` is a function that returns a client for the agents. It is called only if that client is needed. With
+    `direct`, files are always read from the agents.
     """
 
     def __init__(self, marathon: MarathonClient, agents: Callable[[], Agents], *, direct: bool = False) -> None:
@@ -94,11 +94,12 @@ class TaskLogs:
         """Whether files are read through Marathon. `list_sources` finds that out."""
 
     def list_sources(self, id: str) -> list[LogSource]:
-        """Return the app's current tasks, followed by those that have ended, the newest first. Raises NotFound.
+        """Return the app's current tasks, followed by its ended tasks, the newest first. Raises NotFound.
 
         The task that failed last is marked as `crashed` if its failure was recent, if the app keeps crashing, or if the
         app has no instances.
         """
+        # The tasks whose logs Marathon can serve, or None if this Marathon does not serve logs at all.
         listed = self._marathon.log_sources(id)
         self._reads_through_marathon = listed is not None and not self._direct
 
@@ -168,8 +169,8 @@ def add_advice(error: MesosctlError) -> MesosctlError:
 class _MarathonTail:
     """Reads a task's stdout or stderr through Marathon. It implements `FileTail`.
 
-    If Marathon refuses the first request, it reads from the agent instead. That can happen when the agents require
-    different credentials.
+    If Marathon refuses the first request, this class reads from the agent instead. Marathon may refuse because the
+    agents require credentials that it does not have.
     """
 
     def __init__(
@@ -239,7 +240,7 @@ class _MarathonTail:
 
 
 def _list_current_sources(state: AppState) -> list[LogSource]:
-    """Return a source for each task of the app's instances. A pod's task ids contain the names of its containers."""
+    """Return a source for each task of the app's instances."""
     sources: list[LogSource] = []
     for instance in state.instances:
         for task_id in instance.tasks:

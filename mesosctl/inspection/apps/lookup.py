@@ -30,7 +30,7 @@ def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
     try:
         yield
     except NotFound as error:
-        # If the error already has advice, the server is not a Marathon at all.
+        # The client only adds advice to a NotFound if the server is not a Marathon at all. Keep that advice.
         if error.fix:
             raise
         try:
@@ -45,8 +45,12 @@ def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
 
 
 def _make_suggestion(id: str, ids: Sequence[str]) -> str:
-    """Return advice for an id that is not among `ids`: the members of the group of that name, similar ids, or ""."""
-    import difflib  # commands that find their app start faster without it
+    """Return advice for an id that is not among the existing `ids`, or "" if there is nothing to suggest.
+
+    If the id is a group, the advice lists the group's members. Otherwise it lists similar ids.
+    """
+    # Imported only here, so that commands start faster in the usual case that the app exists.
+    import difflib
 
     if members := [other for other in ids if other.startswith(f"{id}/")]:
         more = f" and {len(members) - _MAX_SUGGESTED} more" if len(members) > _MAX_SUGGESTED else ""

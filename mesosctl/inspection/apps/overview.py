@@ -1,7 +1,7 @@
 """Builds the rows of `mesosctl nodes` and `mesosctl tasks`: a cluster's agents and tasks, with their resources.
 
-Each row has both what Mesos has allocated and what is measured to be in use. The data come from the Mesos master,
-completed by the inventory and by Marathon where those are available. CPU is counted in processors, and memory and disk
+Each row has both the amount that Mesos has allocated and the amount that is really in use. The data come from the Mesos
+master. The inventory and Marathon add details, if they are available. CPU is counted in processors, and memory and disk
 in MB. None means that a value is unknown.
 """
 
@@ -31,7 +31,8 @@ _MEASURED = {"cpus": ("cpus", 1), "mem": ("mem_bytes", 2**20), "disk": ("disk_by
 _MARATHON_TASK = re.compile(r"([a-z0-9_.-]+)\.(?:instance-)?([0-9a-f]{8})-[0-9a-f-]{27}(?:\.(?:_app|([^.]+))|$)")
 """Matches the id of a Marathon task.
 
-The groups are the app's id with underscores for slashes, the start of the instance's UUID, and a pod's container.
+It has three groups: the app's id with underscores instead of slashes, the first 8 digits of the instance's UUID, and
+the container's name if the task belongs to a pod.
 """
 _ENDED = {f"TASK_{name}" for name in ("FINISHED", "FAILED", "KILLED", "ERROR", "LOST", "DROPPED", "GONE")}
 
@@ -47,7 +48,7 @@ class NodeResource:
     host_total: float | None = None
     """What the whole host has."""
     used: float | None = None
-    """What everything on the host uses. With Apache Mesos and its fork Clusterd, only the tasks are counted."""
+    """What all processes on the host use. Apache Mesos and its fork Clusterd only report what tasks use."""
     used_percent: float | None = None
 
 
@@ -96,21 +97,23 @@ class TaskOverview:
     def short(self) -> str:
         """A short id for display.
 
-        For a Marathon task, it is what `--instance` accepts, followed in a pod by the container's name.
+        For a Marathon task, this is the start of the instance's UUID, which the option `--instance` accepts. For a
+        pod's task, the container's name is appended. Other tasks keep their full id.
         """
         match = _MARATHON_TASK.match(self.id) if self.app else None
         if not match:
             return self.id
         _, uuid_start, container = match.groups()
-        # A number in that position is not the name of a container.
+        # An app's task id can end in a number where a pod's task id has the container's name.
         return f"{uuid_start} {container}" if container and not container.isdecimal() else uuid_start
 
 
 class Overview:
-    """The agents and the active tasks that a master knows. The constructor fetches them, and raises MesosctlError.
+    """The agents and the active tasks that a master knows.
 
-    `cluster` is the cluster of the inventory, if there is one. `to_agent` connects directly to an agent. It is used to
-    measure usage if the master cannot collect that.
+    The constructor fetches them, and may raise MesosctlError. `cluster` is the cluster that the inventory declares, if
+    there is an inventory. `to_agent` is a function that connects directly to an agent. It is used to measure usage if
+    the master cannot collect the measurements.
     """
 
     def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
@@ -139,7 +142,7 @@ class Overview:
 
         nodes: list[AgentOverview] = []
         for id, (agent, state) in self._agents.items():
-            # The master still lists a host's earlier agent ids as unreachable after it has registered with a new one.
+            # After a host has registered with a new agent id, the master still lists the earlier ids as unreachable.
             is_earlier_id = (
                 state == "unreachable" and not task_counts[id] and self._get_host_name(id) in registered_hosts
             )
@@ -172,7 +175,8 @@ class Overview:
     def list_task_rows(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
         """Return a row for each active task, without its measured usage.
 
-        `instances` is the result of `fetch_marathon_instances`, or None if Marathon could not be asked.
+        `instances` has the app id and the Marathon instance of each task, by task id. It is None if Marathon could not
+        be asked.
         """
         return [self._make_task_row(task, instances) for task in self._tasks]
 
@@ -205,10 +209,15 @@ class Overview:
         return list(map(add_task_usage, tasks))
 
     def _measure_usage(self, ids: Sequence[str], *, containers: bool) -> Mapping[str, AgentUse]:
-        """Return the measured usage of these agents by id. If the master cannot collect it, ask the agents directly."""
+        """Return the measured usage of these agents by id. With `containers`, the usage of each container is included.
+
+        A master that can forward requests to agents collects the measurements. With any other master, the agents are
+        asked directly.
+        """
         usage = self._master.fetch_usage(ids, containers=containers)
         if usage or not self._to_agent or self._master.forwards_to_agents():
             return usage
+
         urls: dict[str, str] = {}
         for id in ids:
             if id not in self._agents:
@@ -222,7 +231,7 @@ class Overview:
         return next((host.name for host in self._hosts or () if is_agent_of_host(agent, host)), None)
 
     def _get_host_name(self, id: str) -> str:
-        """Return the name to show for an agent id: the inventory's, or else the agent's hostname, or else the id."""
+        """Return the host name to show for an agent id. The inventory's name is preferred to the agent's own."""
         if id not in self._agents:
             return id
         agent, _ = self._agents[id]
@@ -259,7 +268,7 @@ class TaskListing:
     tasks: Sequence[TaskOverview]
     is_filtered: bool
     marathon_error: MesosctlError | None
-    """Why Marathon could not be asked, if so. The results of the health checks that it runs itself are then missing."""
+    """Why Marathon could not be asked, or None. The results of Marathon's own health checks are then missing."""
 
 
 def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
@@ -295,7 +304,7 @@ def list_tasks(
 
 
 def fetch_marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
-    """Return the app or pod id and the instance of each of Marathon's tasks, by task id. Raises MesosctlError."""
+    """Return a pair (app or pod id, instance) for each of Marathon's tasks, by task id. Raises MesosctlError."""
     apps = build_states((*marathon.apps(embed=("tasks",)), *marathon.pods())).values()
     return {task: (app.id, instance) for app in apps for instance in app.instances for task in instance.tasks}
 
@@ -348,7 +357,10 @@ def _describe_agent_state(agent: Agent) -> str:
 
 
 def _make_node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResource:
-    """Return the offered, allocated and used amounts of the resource `name`. They are unknown for an absent agent."""
+    """Return the offered, allocated and used amounts of the resource `name`.
+
+    All amounts are unknown if the agent is not registered, in which case it has no `endpoint`.
+    """
     if not agent.endpoint:
         return NodeResource()
 

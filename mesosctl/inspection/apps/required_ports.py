@@ -1,11 +1,13 @@
 """Decides which ports of an app must accept connections before its release (deployment) counts as successful.
 
-These are the ports that were open before the release, those that have a virtual IP (VIP), and the one given to `app run
---port`. A command that deploys an app keeps waiting while one of them is closed.
+Three kinds of ports are required: ports that were open before the release, ports that have a virtual IP (VIP), and the
+port that the user has passed to `app run --port`. A command that deploys an app keeps waiting while a required port is
+closed.
 
-Marathon probes the ports, so a CI job needs no connection to the agents. The ports' state from before the release is
-kept here, in the client, where a change of Marathon's leader cannot lose it. The original Marathon does not report
-ports, and nor does mesosctl's own before version 0.5. With those, no port is required.
+Marathon probes the ports, so a CI job needs no connection to the agents. But the client remembers which ports were open
+before the release, because Marathon would forget that if its leader changed.
+
+Only mesosctl's own Marathon reports ports, from version 0.5 on. With any other Marathon, no port is required.
 """
 
 from __future__ import annotations
@@ -20,13 +22,13 @@ from mesosctl.support.polling import wait_until
 from mesosctl.transport import TransportError
 
 _PROBE_SECONDS = 3.0
-"""How long to wait for Marathon's first probes. It is longer than Marathon waits for a connection."""
+"""How long to wait for Marathon's first probes. This is longer than the timeout of one probe."""
 _UNKNOWN_PORT = AppPort(index=0, state=PortState.PENDING)
 """A placeholder for ports whose state Marathon has not reported yet."""
 
 
 class RequiredPorts:
-    """Remembers the ports of some apps before a release, and reports which required ones are not open after it."""
+    """Remembers the ports of some apps before a release, and afterwards lists the required ports that are closed."""
 
     def __init__(self, marathon: MarathonClient) -> None:
         self._marathon = marathon
@@ -35,10 +37,10 @@ class RequiredPorts:
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
         """The ports that Marathon reported last, with the app's state at that time, by app id."""
         self._demanded: set[tuple[str, int]] = set()
-        """The app id and container port of each call of `demand`."""
+        """The ports that the user has required, as pairs of app id and container port."""
 
     def demand(self, id: str, container_port: int) -> None:
-        """Require a port on which, according to the user, the app's container listens."""
+        """Require a port of the app `id`, because the user has said that the app's container listens on it."""
         self._demanded.add((id, container_port))
 
     def record_open_ports(self, ids: Collection[str]) -> None:
@@ -55,7 +57,7 @@ class RequiredPorts:
     def list_awaited(self, app: AppState) -> list[AppPort]:
         """Return the app's required ports that are closed, or that have not been probed yet.
 
-        The list is empty until the app is ready, because until then its health checks decide whether it works.
+        The list is empty until all instances of the app are running and healthy. Before that, the ports do not matter.
         """
         if not (app.ready and app.addresses):
             return []
@@ -77,7 +79,10 @@ class RequiredPorts:
         return [(port.name, port.state) for port in ports] == [("default", PortState.CLOSED)]
 
     def _fetch_ports(self, app: AppState) -> Sequence[AppPort]:
-        """Return the app's ports. Marathon is asked only once for each `AppState`, that is, once for each poll."""
+        """Return the app's ports.
+
+        Each poll of the waiting command creates a new `AppState`. Marathon is asked only once for each such object.
+        """
         fetched_for, ports = self._latest.get(app.id, (None, ()))
         if fetched_for is not app:
             ports = self._marathon.ports(app.id)
@@ -96,7 +101,7 @@ def _find_successor(old: AppPort, before: Sequence[AppPort], after: Sequence[App
     """
     same_name = [port for port in after if old.name and port.name == old.name]
     same_number = [port for port in after if old.container_port and port.container_port == old.container_port]
-    # Do not match by position if a port has been removed, because the positions of the others may have shifted.
+    # Do not match by position if a port has been removed, because the other ports' positions may have shifted.
     same_position = [after[old.index]] if len(after) >= len(before) else []
     matches = same_name or same_number or same_position
     return matches[0] if matches else None

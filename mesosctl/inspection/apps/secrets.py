@@ -1,4 +1,4 @@
-"""Reads from Marathon which secrets the current user may use, and which apps still run with an old value of one.
+"""Reads from Marathon which secrets the current user may use, and which apps still run with outdated values.
 
 A secret is a value that Marathon stores, and passes to the apps that refer to it by name. Only the status of secrets is
 read here, never their values. Not every Marathon has this feature.
@@ -33,9 +33,9 @@ def fetch_visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
 
 
 def find_outdated_secrets(marathon: MarathonClient, ids: Collection[str]) -> dict[str, tuple[str, ...]]:
-    """Return, by app or pod id, the names of the secrets whose old value it still uses.
+    """Return, for each app or pod in `ids`, the names of the secrets that have changed since its tasks started.
 
-    Only those of `ids` that have such a secret are in the result.
+    Apps and pods without such a secret are left out.
     """
     secrets = fetch_visible_secrets(marathon)
     names = {id: tuple(secret.name for secret in secrets if id in secret.outdated) for id in ids}
@@ -43,9 +43,10 @@ def find_outdated_secrets(marathon: MarathonClient, ids: Collection[str]) -> dic
 
 
 def find_unusable_secrets(marathon: MarathonClient, spec: RunSpec) -> list[Violation]:
-    """Return a violation for each secret in a definition that Marathon would refuse, such as one that is missing.
+    """Return a violation for each secret that a definition refers to, and that Marathon would refuse to provide.
 
-    The list is empty if the user may not list secrets.
+    Such a secret is missing, or is stored but unusable (`secret.problem`). The list is empty if the user may not list
+    secrets.
     """
     secrets = _try_listing_secrets(marathon)
     if secrets is None:

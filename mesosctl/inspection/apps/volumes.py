@@ -1,8 +1,10 @@
 """Fetches the persistent volumes of apps and pods from the agents, for `mesosctl volume list`.
 
-An agent's "holdings" are its live volumes, and the destroyed ones that are still in its trash. A "resident" is an app
-instance that has such volumes. While a volume is being moved to another agent it exists on both agents, and the copy
-that its instance does not use is a "spare".
+An agent's `Holdings` are its live volumes, plus the destroyed volumes that it still keeps in its trash. A "resident" is
+an app instance that has persistent volumes.
+
+While a volume is being moved to another agent, it exists on both agents. The instance uses only one of the two, and the
+other is called a "spare".
 """
 
 from __future__ import annotations
@@ -20,14 +22,17 @@ from mesosctl.shared.marathon_model.answers.residents import MoveStage
 
 
 class Spare(StrEnum):
-    """What a spare volume is: a copy that its instance has not switched to yet, or the original after that switch."""
+    """The two kinds of spare volumes.
+
+    Until the instance switches to the new agent, the spare is the copy. After the switch, it is the original.
+    """
 
     INCOMPLETE = "incomplete copy"
     OUTDATED = "outdated original"
 
 
 def fetch_volumes(connection: ClusterConnection, hosts: Sequence[Host], app: str | None) -> list[Holdings]:
-    """Return the volumes on the agents among `hosts`, with their used space. With `app`, return only that app's."""
+    """Return the volumes of the agents among `hosts`, with their used space. `app` selects one app's volumes."""
     holdings = connection.trash().holdings(hosts, measure=True)
     if not app:
         return holdings

@@ -1,7 +1,10 @@
 """Polls Marathon until some deployments have finished and their apps have reached the desired state.
 
 `watch_deployments` is the main function. It yields a `Snapshot` for each poll, so that the caller can show the
-progress, and raises `DeploymentError` if the `WaitGoal` is not reached. The `app` commands use it whenever they wait.
+progress. It raises `DeploymentError` if the `WaitGoal` is not reached. The `app` commands use it whenever they wait.
+
+An app is "ready" when all its instances are running and healthy. `app.diagnosis` is Marathon's explanation of the app's
+state. Only mesosctl's own Marathon sends a diagnosis.
 """
 
 from __future__ import annotations
@@ -24,9 +27,9 @@ from mesosctl.transport import TransportError
 POLL_SECONDS = 0.5
 """Seconds between two requests for the state."""
 UNREADY_GRACE_SECONDS = 10.0
-"""For how many seconds apps may be unready after their deployment has finished, before that is an error.
+"""For how many seconds apps may stay unready after their deployment has finished. Then the wait fails.
 
-This gives Marathon time to restart an instance that has just failed.
+The delay gives Marathon time to restart an instance that has just failed.
 """
 
 
@@ -43,9 +46,9 @@ class Snapshot:
     actions: tuple[str, ...] = ()
     """The current actions, such as `ScaleApplication /web`."""
     begun: str = ""
-    """The deployment's version, which is the time when it began. Failures from before then are ignored."""
+    """When the deployment began, as a timestamp, or "" if no deployment is followed. Earlier failures are ignored."""
     outage: str = ""
-    """Why Marathon did not respond, if so. The other fields then have the last known state."""
+    """Why Marathon did not respond, or "" if it did. After an outage, the other fields have the last known state."""
 
     @property
     def tasks(self) -> set[str]:
@@ -54,8 +57,8 @@ class Snapshot:
     def find_failure(self, app: AppState) -> TaskFailure | None:
         """Return the app's last task failure if it happened since the deployment began, or else None.
 
-        If no deployment is followed, a failure counts only while the app keeps crashing. That rule needs the
-        `diagnosis`, which only mesosctl's own Marathon sends.
+        If no deployment is followed, there is no starting time. A failure then counts only while the app keeps
+        crashing. Without a diagnosis that cannot be determined, so any failure counts.
         """
         if not self.begun and app.diagnosis and not app.crash_loop:
             return None
@@ -73,7 +76,8 @@ class Snapshot:
         """Return why an instance of the app cannot be placed or is unhealthy, or "" if there is no such instance."""
         if app.diagnosis:
             return app.cause if app.status in ("waiting", "unhealthy") else ""
-        # With a `delay`, Marathon is only backing off after failures, and does not lack a place for the instance.
+        # `app.waiting` is the app's entry in the launch queue. If it has a `delay`, Marathon is only backing off after
+        # failures, and does not lack a place for the instance.
         return str(app.waiting) if app.waiting and not app.waiting.delay else ""
 
 
@@ -88,9 +92,9 @@ class DeploymentReplaced(DeploymentError):
 def fetch_app_states(
     marathon: MarathonClient, ids: Collection[str], deployments: Sequence[DeploymentAnswer] | None = None
 ) -> dict[str, AppState]:
-    """Return the state of each of these apps and pods, by id. The result lacks those that do not exist.
+    """Return the state of each of these apps and pods, by id. Ids that do not exist are left out.
 
-    `deployments` are Marathon's current ones, if the caller has already fetched them.
+    If the caller has already fetched Marathon's current deployments, it can pass them to save a request.
     """
     if not ids:
         return {}
@@ -100,7 +104,8 @@ def fetch_app_states(
     for id in set(ids) - {app.id for app in workloads}:
         with suppress(NotFound):
             workloads.append(marathon.pod(id))
-            if deployments is None:  # they are needed only for the state of pods
+            # The deployments are needed only for the state of pods.
+            if deployments is None:
                 deployments = marathon.deployments()
 
     by_id = build_states(workloads, marathon.queue(), deployments or ())
@@ -112,18 +117,18 @@ class WaitGoal:
     """What to wait for after the deployments have finished. By default, all instances must be running and healthy."""
 
     gone: bool = False
-    """Wait until the apps no longer exist."""
+    """If true, wait until the apps no longer exist."""
     steady: float = 0.0
-    """Wait until the same tasks have stayed ready for this many seconds, without a crash."""
+    """If not 0, wait until the same tasks have stayed ready for this many seconds, without a crash."""
     without: Collection[str] = ()
-    """Wait until the tasks with these ids have been replaced."""
+    """Task ids. Wait until all these tasks have been replaced."""
     unserved: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
-    """Wait until this function, which lists an app's unserved URLs, returns nothing for every app."""
+    """A function that lists an app's unserved URLs. Wait until it returns nothing for every app."""
     awaited_ports: Callable[[AppState], Sequence[AppPort]] = field(default=lambda app: ())
-    """Wait until this function, which lists an app's closed ports, returns nothing for every app."""
+    """A function that lists an app's closed ports. Wait until it returns nothing for every app."""
 
     def list_awaited_urls(self, app: AppState) -> list[AppUrl]:
-        """Return the app's URLs to wait for: the unserved ones, and those that the ingress has yet to pick up."""
+        """Return the app's URLs to wait for. They are unserved, or the load balancer has not picked them up yet."""
         return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
 
 
@@ -139,11 +144,11 @@ def watch_deployments(
 ) -> Iterator[Snapshot]:
     """Yield a snapshot of these apps and pods at each poll, until their deployments finish and `goal` is reached.
 
-    If `deployments` is empty, any deployment that affects them is awaited. If Marathon does not respond, the polling
-    continues.
+    If `deployments` is empty, any deployment that affects the apps is awaited. If Marathon does not respond, the
+    polling continues.
 
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
-    Raises DeploymentReplaced if another change has taken their place, and MarathonError if a request is refused.
+    Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
     """
     watch = _Watch(marathon, ids, deployments, goal.gone)
     deadline = clock() + timeout
@@ -176,7 +181,7 @@ def watch_deployments(
 
 
 def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
-    """Return whether ready apps also meet the rest of the goal: URLs served, ports open, and steady if required."""
+    """Return whether apps that are ready also have their URLs served and ports open, and are steady if required."""
     apps = snapshot.apps.values()
     if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
@@ -242,7 +247,7 @@ class _Watch:
         return self._last
 
     def check_not_replaced(self, snapshot: Snapshot) -> None:
-        """Raise DeploymentReplaced if an app has been destroyed, or has a new version, since the first poll."""
+        """Raise DeploymentReplaced if an app has been destroyed, or has got a new version, since the first poll."""
         if not self._deployments or self._awaits_destruction:
             return
         for id, version in (self._versions or {}).items():
@@ -252,7 +257,7 @@ class _Watch:
                 raise DeploymentReplaced(f"another change of {id} replaced {_describe_deployments(self._deployments)}")
 
     def has_reached_state(self, snapshot: Snapshot) -> bool:
-        """Return whether all the apps are ready, or, when waiting for their destruction, whether none is left."""
+        """Return whether all the apps are ready. When waiting for their destruction, return whether all are gone."""
         if self._awaits_destruction:
             return not snapshot.apps
         return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
