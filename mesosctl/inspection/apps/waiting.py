@@ -150,18 +150,18 @@ def watch_deployments(
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
     Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
     """
-    watch = _Watch(marathon, ids, deployments, goal.gone)
+    poller = _Watch(marathon, ids, deployments, goal.gone)
     deadline = clock() + timeout
     ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
 
     while True:
-        snapshot = watch.take_snapshot()
+        snapshot = poller.take_snapshot()
         yield snapshot
 
-        has_ended = not snapshot.outage and not watch.going_on
+        has_ended = not snapshot.outage and not poller.going_on
         if has_ended:
-            watch.check_not_replaced(snapshot)
-        is_ready = has_ended and watch.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.without)
+            poller.check_not_replaced(snapshot)
+        is_ready = has_ended and poller.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.without)
 
         # The time for which the apps have been ready starts over whenever a task is replaced.
         ready_seconds = ready_stopwatch.measure(snapshot.tasks if is_ready else None)
@@ -176,7 +176,7 @@ def watch_deployments(
                 f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
             )
         if is_late:
-            raise _make_timeout_error(snapshot, ids, deployments if watch.going_on else (), timeout, goal)
+            raise _make_timeout_error(snapshot, ids, deployments if poller.going_on else (), timeout, goal)
         sleep(POLL_SECONDS)
 
 
