@@ -1,7 +1,8 @@
-"""Formats how a Marathon app can be reached, the warnings about that, and the last output of a failed instance.
+"""Formats the addresses of a Marathon app, the warnings about them, and the last output of a failed instance.
 
-The `mesosctl app` commands print these lines. A URL is "served" if the ingress, the cluster's HAProxy, routes it to the
-app. It is "unconfirmed" if the ingress has not reported whether it does.
+The `mesosctl app` commands print these lines. Requests for an app's URL go to the ingress, which is the cluster's
+HAProxy. A URL is "served" if the ingress routes it to the app, and "unconfirmed" if the ingress has not reported on
+that URL.
 """
 
 from __future__ import annotations
@@ -14,14 +15,15 @@ from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
 def format_access(access: AppAccess) -> Iterator[str]:
-    """Yield a line for each way to reach the app: its URLs, a curl command to try, its DNS name and its VIPs.
+    """Yield a line for each way to reach the app: its URLs, a curl command to try, its DNS name and its virtual IPs.
 
-    URLs that are known not to be served are left out. `format_access_warnings` reports those.
+    URLs that are known not to be served are left out, because `format_access_warnings` reports them.
     """
     for url in access.served:
         yield f"URL: {_format_url(url)}"
     for url in access.unconfirmed:
         yield f"URL: {_format_url(url)} (not confirmed)"
+    # `trial` is a curl command that requests the app's first HTTPS URL.
     if access.trial:
         yield f"try it without DNS: {access.trial}"
     for name in access.names[:1]:
@@ -31,13 +33,16 @@ def format_access(access: AppAccess) -> Iterator[str]:
 
 
 def format_access_warnings(access: AppAccess) -> list[str]:
-    """Return the warnings about URLs that are not served or not confirmed, and Marathon's own, without duplicates."""
+    """Return the warnings about an app, without duplicates.
+
+    There is a warning for each unserved or unconfirmed URL. The warnings that Marathon reports about the app follow.
+    """
     texts: list[str] = []
     for url in access.unserved:
         subject = url.url or f"the port with index {url.port_index}"
         texts.append(f"{subject} is not served: {url.message}")
     for url in access.unconfirmed:
-        # A URL is `required` if the app's labels ask for it.
+        # `required` means that the app's Marathon labels explicitly request this URL.
         if url.required:
             texts.append(f"it is unknown whether the ingress serves this app: {url.message}")
     for warning in access.warnings:

@@ -1,7 +1,8 @@
 """Shows the progress of a Marathon deployment while a command such as `mesosctl app apply` waits for it.
 
 The command polls Marathon, and passes each result to `ProgressDisplay` as a `Snapshot` of the apps. On a terminal,
-`AppBoard` draws that as a live table. Elsewhere, `AppLines` prints a line whenever something has changed.
+`AppBoard` draws the snapshots as a live table. In a pipe or a log, `AppLines` prints a line whenever something has
+changed.
 """
 
 from __future__ import annotations
@@ -31,12 +32,14 @@ BAR_WIDTH = 20
 
 
 class ProgressDisplay:
-    """Shows the progress of one deployment, from when it is created until `close` is called."""
+    """Shows the progress of one deployment. The display starts in the constructor, and ends with `close`."""
 
     def __init__(self, title: str, ids: Collection[str], *, quiet: bool) -> None:
         self._excerpts: dict[str, LogExcerpt] = {}
-        """The last output of crashed instances, by app id. `close` prints it again only if the deployment has
-        failed.
+        """The last output of crashed instances, by app id.
+
+        The live table shows this output. If the deployment fails, `close` prints the output again after erasing the
+        table.
         """
         self._live: Live | None = None
         self._display: AppBoard | AppLines | None = None
@@ -63,7 +66,8 @@ class ProgressDisplay:
     def add_crash_output(self, id: str, excerpt: LogExcerpt) -> None:
         """Show the last output of an app's crashed instance.
 
-        With plain lines, it is printed immediately. Otherwise it is kept for the live table and for `close`.
+        If progress is shown as plain lines, print the output immediately. Otherwise keep it for the live table and for
+        `close`.
         """
         if isinstance(self._display, AppLines):
             show_excerpt(id, excerpt)
@@ -92,7 +96,7 @@ class AppLines:
         self._last_printed: dict[str, str] = {}
 
     def show(self, snapshot: Snapshot) -> None:
-        """Print what is new in this snapshot: each app's state, delay and crashes, and any outage of Marathon."""
+        """Print what is new in this snapshot: each app's state, waits and crashes, and any outage of Marathon."""
         for id, app in snapshot.apps.items():
             failure = snapshot.find_failure(app)
             # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
@@ -108,10 +112,11 @@ class AppLines:
         self._print_if_changed(topic="", line=outage)
 
     def _print_if_changed(self, topic: str, line: str, key: str = "") -> None:
-        """Print the line, unless it is empty or the same as the last one for this topic.
+        """Print the line, unless it is empty or the same as the last line that was printed for this topic.
 
-        A topic is any string that identifies a series of lines. If `key` is given, it is compared in place of the line.
-        That is for lines whose times and counts keep changing.
+        A topic is any string that identifies a series of lines, such as "/web failed". If `key` is given, the line is
+        printed only when the key has changed. This keeps a line from being repeated just because a time or a count in
+        it is different.
         """
         if self._last_printed.get(topic, "") != (key or line):
             self._last_printed[topic] = key or line
@@ -120,12 +125,16 @@ class AppLines:
 
 
 def _describe_delay(snapshot: Snapshot, app: AppState) -> str:
-    """Return what the app is waiting for, or "". Crashes and waits that take only a moment are not reported here."""
+    """Return what the app is waiting for, or "". Crashes and very short waits are not reported here.
+
+    `app.progress` is Marathon's description of what the app's deployment is waiting for.
+    """
+    # An obstacle is the reason why an instance is unhealthy, or cannot be placed on any agent.
     if obstacle := snapshot.describe_obstacle(app):
         return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
     if app.waits_for == WaitsFor.OTHER_APPS:
-        # The deployment handles apps in steps. An app that is ready has had its step, and does not wait for the later
-        # ones.
+        # A deployment updates its apps in steps. An app that is ready has already been updated, so the remaining steps
+        # do not hold it up.
         return "" if app.ready else app.progress
     if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
         return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
@@ -133,7 +142,7 @@ def _describe_delay(snapshot: Snapshot, app: AppState) -> str:
 
 
 class AppBoard:
-    """The display for a terminal: a table with a row for each app, followed by notes on delays and crashes."""
+    """The display for a terminal: a table with a row for each app, followed by notes on waits and crashes."""
 
     def __init__(self, title: str, ids: Collection[str], excerpts: Mapping[str, LogExcerpt]) -> None:
         self._title = title

@@ -1,9 +1,11 @@
 """`AppsView`, the base class that prints the plan, progress and result of every command that changes Marathon apps.
 
-A view (see `cli/view.py`) turns an operation into text for people, and into a "document" for `--output json` or `yaml`.
-The plan includes Marathon's "verdict" on the change: its refusals, its warnings and its consequences. If apps are
-destroyed, the plan's `losses.holdings` lists their tasks and volumes on each agent. While the operation runs, it sends
-events, such as the progress of a deployment, which the view prints and records.
+Such a command first makes a plan, and asks Marathon to check the planned change. Marathon's answer is `plan.verdict`,
+which has the reasons for refusing the change, the warnings, and the consequences. The command then carries out the
+plan, and sends events to the view, such as the progress of a deployment.
+
+The view prints the plan and the events as text. For `--output json` or `yaml`, it also collects them in a dictionary,
+the "document".
 """
 
 from __future__ import annotations
@@ -37,10 +39,10 @@ from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChang
 
 
 class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
-    """The base of the views of commands that change apps.
+    """The base class for the output of each command that changes apps.
 
-    A subclass describes what its plan does to each app in `show_change`. It adds to the document in
-    `build_command_fields` and `build_app_fields`.
+    A subclass overrides `show_change` to print what the plan does to one app. It overrides `build_command_fields` and
+    `build_app_fields` to add fields to the document.
     """
 
     def __init__(self, *, quiet: bool) -> None:
@@ -49,13 +51,13 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
         self._progress: ProgressDisplay | None = None
 
     def show_changes(self, plan: AnyPlan, *, dry_run: bool) -> None:
-        """Print each planned change, followed by its consequences. `show_plan` skips this if the command is quiet."""
+        """Print each planned change, followed by its consequences."""
         for change in plan.changes:
             if self.show_change(plan, change, dry_run=dry_run):
                 show_consequences(plan.verdict, change.id, dry_run=dry_run)
 
     def show_change(self, plan: AnyPlan, change: SpecChange, *, dry_run: bool) -> bool:
-        """Print what will happen to one app. Return True if the change's consequences should be printed below that."""
+        """Print what will happen to one app. Return True if the caller should then print the change's consequences."""
         return False
 
     def build_command_fields(self, plan: AnyPlan) -> Fields:
@@ -72,16 +74,19 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
     def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
         """Print the planned changes, what they will destroy, and the warnings."""
-        # Marathon refuses the change, so nothing will happen. The command's error message says why.
+        # If Marathon refuses the change, nothing will happen, so there is no plan to show. The command's error message
+        # gives the reason.
         if plan.verdict.refusals:
             return
 
-        # Even a quiet command shows a plan that the user is asked to confirm.
+        # Even a quiet command shows the changes in a dry run, or if the user will be asked a question to confirm them.
         if dry_run or plan.question or not self.quiet:
             self.show_changes(plan, dry_run=dry_run)
         if plan.losses:
             _show_losses(plan.losses)
 
+        # `plan.accepted` has the codes of the errors that the user has overridden with `--accept`. They become
+        # warnings.
         show_warnings(plan.verdict, plan.accepted)
         replacements = [_describe_replaced_deployment(running, dry_run=dry_run) for running in plan.replaced]
         for text in (*plan.warnings, *replacements):
@@ -111,17 +116,20 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
                 echo(event.text, escape=True, err=True)
 
     def is_recorded(self, event: AppEvent) -> bool:
+        """Return whether to keep an event in `self.events` for `document`. Snapshots are too frequent to keep."""
         return not isinstance(event, Snapshot)
 
     def close(self, *, succeeded: bool = False) -> None:
+        """Stop the progress display, if there is one."""
         if self._progress:
             self._progress.close(succeeded=succeeded)
             self._progress = None
 
     def document(self, plan: AnyPlan | None, outcome: AppsOutcome | None) -> Fields:
-        """Return the JSON or YAML document: an entry for each app, from the plan and the events so far.
+        """Return the JSON or YAML document: an entry for each app, built from the plan and the events so far.
 
-        It lists which fields of a definition change, but not their values, since those may be secrets.
+        An entry lists which fields of the app's definition change. It leaves out their values, since those may be
+        secrets.
         """
         if plan is None:
             return {"apps": []}
@@ -138,10 +146,12 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
             **build_verdict_document(plan.verdict),
         }
         document["replaced_deployments"] = [running.id for running in plan.replaced]
+        # `holdings` lists, for each agent, the tasks and volumes of the apps that will be destroyed.
         if plan.losses and plan.losses.holdings is not None:
             document |= build_holdings_document(plan.losses.holdings)
 
-        # The values of `apps` are the same objects as the entries in the document, so updating them updates it.
+        # `apps` and `document["apps"]` share the same entries, so a change to an entry in `apps` also changes the
+        # document.
         for event in self.events:
             _add_event_to_document(event, document, apps)
         return document
@@ -151,7 +161,8 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
-        # `doubts` are reasons why the app may not work. `warns_of_loss` means that work or data is lost or at risk.
+        # `doubts` are reasons why the app may not work. `warns_of_loss` is true if one of Marathon's warnings says that
+        # work has been lost, or that data will be lost.
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
         is_fine = report.works and not report.access.warns_of_loss
 
@@ -161,6 +172,7 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
                     echo(f"{report.id}: {warning}", escape=True, err=True)
             return
 
+        # `report.reached` is a word for the app's final state, such as "running".
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
         echo(f"✔ {summary}" if is_fine else f"! {summary}", escape=True, colour="green" if is_fine else "yellow")
         for line in (*report.addresses, *format_access(report.access)):
@@ -176,7 +188,8 @@ def will(dry_run: bool) -> str:
 
 def _show_losses(losses: DestructionLosses) -> None:
     """Print the tasks and persistent volumes that are lost when apps are destroyed."""
-    # Without an inventory, the agents could not be asked what they have.
+    # `holdings` lists the tasks and volumes on each agent. It is None if the user has no inventory file, because
+    # mesosctl then cannot find the agents.
     if losses.holdings is None:
         for id in losses.with_volumes:
             echo(
@@ -191,6 +204,8 @@ def _show_losses(losses: DestructionLosses) -> None:
 
 
 def _describe_replaced_deployment(running: RunningDeployment, *, dry_run: bool) -> str:
+    """Return the warning that the planned change will replace a deployment that is still in progress."""
+    # A deployment's version is the time at which it began.
     begun = f"begun {format_age(running.version) or 'some time'} ago" + (f" by {running.by}" if running.by else "")
     return f"this {will(dry_run)} replace the deployment {running.id} of {', '.join(running.affected)}, {begun}"
 

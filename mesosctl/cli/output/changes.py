@@ -1,11 +1,12 @@
-"""Formats the changes that a run has made on the hosts, or that a dry run would make.
+"""Formats the changes that a command has made on the hosts, or that a dry run would make.
 
-A run, such as `mesosctl bootstrap`, goes through stages, and its `Report` has a result for each file, package or
-service on each host. This module lists the changes stage by stage, and shows a change that is the same on several hosts
-only once. `format_changes` lists all of them, with diffs on request. `format_overview` shortens a large plan.
+A command such as `mesosctl bootstrap` works in stages, such as setting up ZooKeeper and then the masters. Its `Report`
+has a `Result` for each file, package or service on each host. This module lists the changes stage by stage. A change
+that is the same on several hosts is shown only once.
 
-An *addition* is a change that only adds something, such as a file, a package, or a block of lines in a file.
-`get_added_kind` returns what it adds, or "" for any other change.
+`format_changes` lists every change, with diffs on request. `format_overview` shortens a large plan by counting its
+*additions*. An addition is a change that only adds something, such as a file, a package, or a block of lines in a file.
+For an addition, `get_added_kind` returns a word such as "file". For any other change it returns "".
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ class ChangeOnHosts:
 def format_changes(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
     """Yield the lines that list a report's changes under a heading for each stage.
 
-    `titles` has the title of each stage by its name, in the order of the stages.
+    `titles` maps the name of each stage to its title, and is in the order in which the stages run.
     """
     for stage, changes in _sort_stages(group_changes(report, diffs=diffs), titles).items():
         yield ""
@@ -61,8 +62,8 @@ def format_changes(report: Report, titles: Mapping[str, str], *, diffs: bool) ->
 def format_overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
     """Yield the lines of a plan that is meant to fit on one screen.
 
-    If there are many additions, such as new files, they are only counted. A change that may replace something is always
-    listed.
+    If there are many additions, such as new files, they are only counted. Every other change is always listed, because
+    it may overwrite or remove something.
     """
     by_stage = _sort_stages(group_changes(report, diffs=False), titles)
     addition_count = sum(bool(get_added_kind(change.result)) for changes in by_stage.values() for change in changes)
@@ -87,22 +88,22 @@ def format_stage_heading(stage: str, titles: Mapping[str, str]) -> str:
 def _sort_stages(
     by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, str]
 ) -> dict[str, list[ChangeOnHosts]]:
-    """Return the stages in the order of `titles`.
+    """Return `by_stage` with its stages sorted into the order of `titles`.
 
-    A stage without a title keeps its position, and the others are sorted around it. Such a stage was not planned, but
-    added by the run itself, for example when a ZooKeeper server joins.
+    A stage that is missing from `titles` keeps its position, and the others are sorted around it. Such a stage was not
+    planned, but was added while the command ran, for example to join a new ZooKeeper server.
     """
     titled_stages = (stage for stage in titles if stage in by_stage)
-    # Each position that a titled stage had is given to the next titled stage in order.
+    # For example, if `titles` has the order a, b, then the stages b, x, a become a, x, b.
     stages = [next(titled_stages) if stage in titles else stage for stage in by_stage]
     return {stage: by_stage[stage] for stage in stages}
 
 
 def _summarize_stage(changes: Sequence[ChangeOnHosts], host_count: int) -> Iterator[str]:
-    """Yield the rows that summarize one stage. `host_count` is the number of hosts in the run.
+    """Yield the rows that summarize one stage. `host_count` is the number of hosts that the command works on.
 
-    There is one row that counts the additions, one for new packages, and one for each other change. A last row lists
-    the shell commands that have no message to describe their effect.
+    The first row counts the additions other than packages, and the second lists the new packages. Each other change has
+    its own row. Shell commands often have no `message` that describes their effect, and these share the last row.
     """
     if additions := [change for change in changes if get_added_kind(change.result) not in ("", "package")]:
         counts = Counter(get_added_kind(change.result) for change in additions)
@@ -110,7 +111,8 @@ def _summarize_stage(changes: Sequence[ChangeOnHosts], host_count: int) -> Itera
         summary = ", ".join(_format_count(kind, count) for kind, count in counts.items())
         yield f"add {summary} {_format_hosts(hosts, host_count)}"
 
-    # An addition has exactly one effect. For packages, its target is their names, separated by spaces.
+    # `effects` are the parts of a change, and an addition has exactly one. If the addition installs packages, the
+    # effect's `target` has their names, separated by spaces.
     installs = [change.result.effects[0] for change in changes if get_added_kind(change.result) == "package"]
     if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):
         yield f"install {', '.join(packages)}"

@@ -1,8 +1,8 @@
-"""Chooses how to show the progress of a run on the hosts: as a live table on a terminal, or as plain lines.
+"""Chooses how to show the progress of a command on the hosts: as a live table on a terminal, or as plain lines.
 
-`watch` provides a listener, which the worker threads call for every event of the run. It must therefore be quick. The
-listeners in `run_log` only print a line. The one in `live` only stores the event, and a separate thread draws the table
-a few times a second.
+`watch` provides a listener. The threads that work on the hosts call the listener for every event, so it must return
+quickly. `StageLog` and `VerboseLog` only print a line. `Board` only stores the event, and a separate thread draws the
+table a few times a second.
 """
 
 from __future__ import annotations
@@ -24,10 +24,11 @@ from mesosctl.tasks import Stage
 def watch(
     title: str, hosts: Sequence[str], stages: Sequence[Stage], options: RunOptions, *, quiet: bool
 ) -> Iterator[ReportListener]:
-    """Provide a listener that shows the progress of a run over these hosts and stages during the `with` block.
+    """Provide a listener that shows the progress of these hosts through these stages during the `with` block.
 
-    With `quiet`, or with JSON or YAML output (`screen.hidden_by`), standard output is reserved for the result. Progress
-    then goes to standard error, and only if that is a terminal.
+    With `quiet`, standard output is reserved for the command's result. The same is true with `--output json` or `yaml`,
+    which sets `screen.hidden_by`. In both cases, progress is drawn on standard error if standard error is a terminal,
+    and is otherwise not shown.
     """
     uses_stderr = quiet or bool(screen.hidden_by)
     stream = sys.stderr if uses_stderr else screen.stream
@@ -48,6 +49,6 @@ def watch(
 
 
 def can_draw_live(stream: TextIO) -> bool:
-    """Return whether a live table can be drawn: the stream is a terminal, and no variable asks for plain text."""
+    """Return whether the stream is a terminal, and no environment variable asks for plain text."""
     plain = os.environ.get("NO_COLOR") or os.environ.get("CI") or os.environ.get("TERM") == "dumb"
     return stream.isatty() and not plain

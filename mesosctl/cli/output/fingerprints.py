@@ -1,7 +1,7 @@
 """Shows the SSH host keys that servers present, and asks the operator whether to trust them.
 
-Both work on a `TrustPlan`, which has a decision for each server. A key that has changed, or that is not the expected
-one, also gets a prominent warning.
+A `TrustPlan` has a decision for each server, such as to store its new key or to distrust its changed key. `show_keys`
+prints these decisions, with a prominent warning for each suspicious key. `confirm_keys` asks the question.
 """
 
 from __future__ import annotations
@@ -40,7 +40,11 @@ def show_keys(plan: TrustPlan) -> None:
 
 
 def confirm_keys(plan: TrustPlan) -> None:
-    """Ask the operator once whether all unconfirmed fingerprints are correct. Raise RefusedError if they are not."""
+    """Ask the operator once whether the fingerprints of the new keys are correct. Raise RefusedError if they are not.
+
+    Keys whose fingerprints the operator has already given with --expect need no confirmation.
+    """
+    # Fail with this advice if nobody is at the terminal to answer.
     questions.require_operator("compare them, then use --yes")
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(FINGERPRINT_COMMAND.format(algorithm=_get_algorithm(key.type)) for key in keys)
@@ -61,10 +65,12 @@ def _build_row(decision: KeyDecision) -> tuple[str, ...]:
 
 
 def _format_warnings(plan: TrustPlan) -> Iterator[str]:
-    """Yield a warning for each unexpected key, one for all replaced keys, and one for all other changed keys.
+    """Yield the warnings about suspicious keys.
 
-    A key is *unexpected* if it does not have the fingerprint given with --expect. A key that differs from the stored
-    one is *replaced* if the operator has allowed that, and otherwise only *changed*.
+    A key is `UNEXPECTED` if it does not have the fingerprint given with --expect. Each such key gets its own warning.
+
+    A key that differs from the stored key is `REPLACED` if the operator has allowed mesosctl to store the new key, and
+    `CHANGED` otherwise. All replaced keys share one warning, and all changed keys share another.
     """
     for server in plan.servers_with(KeyVerdict.UNEXPECTED):
         yield (
@@ -78,7 +84,7 @@ def _format_warnings(plan: TrustPlan) -> Iterator[str]:
 
 
 def _describe_changed_keys(servers: Sequence[HostKeyScan], fate: str) -> str:
-    """Return the warning that these servers' keys have changed. `fate` completes the sentence "The new key is …"."""
+    """Return the warning that these servers' keys have changed. `ending` completes the sentence "The new key is …"."""
     if len(servers) > 1:
         names = ", ".join(host_ranges([server.host for server in servers]))
         return (
@@ -93,7 +99,11 @@ def _describe_changed_keys(servers: Sequence[HostKeyScan], fate: str) -> str:
 
 
 def _explain_how_to_trust(servers: Sequence[HostKeyScan]) -> Iterator[str]:
-    """Yield instructions for trusting the new keys. A key that is pinned in the inventory must be corrected there."""
+    """Yield instructions for trusting the new keys.
+
+    A server is `pinned` if the inventory file lists its key. The operator must then edit the inventory instead of
+    running a command.
+    """
     condition = "If the fingerprints are right" if len(servers) > 1 else "If the fingerprint is right"
     if not_pinned := [server.host for server in servers if not server.pinned]:
         yield f"{condition}, run: {format_replace_command(not_pinned)}"

@@ -34,13 +34,16 @@ _STATES: Mapping[str, str] = {
 
 
 class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
-    """The view of `job run`. It prints mesosctl's own remarks to standard error, separately from the job's output."""
+    """Prints the progress and the result of `job run`, and builds its JSON or YAML output.
+
+    Messages from mesosctl go to standard error, so that they are not mixed with the job's standard output.
+    """
 
     def __init__(self, *, quiet: bool) -> None:
         super().__init__()
         self._quiet = quiet
         self.failed: RunStatus | None = None
-        """The run if it has failed, so that the command can exit with its exit code."""
+        """The run, if it has failed. The `job run` command then exits with the run's exit code."""
 
     def show_plan(self, plan: JobRunPlan, *, dry_run: bool) -> None:
         if dry_run:
@@ -64,13 +67,14 @@ class RunJobView(MarathonView[JobRunPlan, RunEvent, RunStatus]):
         if plan is None:
             return {}
 
-        # If the command was interrupted, there is no outcome. Use the run's state from the last event that has one.
+        # If the command was interrupted, there is no outcome. Use the last reported state of the run instead. Every
+        # event except a `RunRemark` reports that state.
         last_known = next((event.run for event in reversed(self.events) if not isinstance(event, RunRemark)), None)
         return {"id": plan.id, "run": _to_plain_data(outcome or last_known)}
 
 
 def show_remark(job: str, text: str) -> None:
-    """Print a message of mesosctl about a job to standard error."""
+    """Print a message from mesosctl about a job to standard error."""
     echo(f"{job}: {text}", escape=True, err=True)
 
 
@@ -92,12 +96,12 @@ def show_jobs(jobs: Sequence[JobStatus]) -> None:
 
 
 def build_jobs_document(jobs: Sequence[JobStatus]) -> object:
-    """Return the jobs as Marathon's API has them, except that `activeRuns` is present even if it is empty."""
+    """Return the jobs in the format of Marathon's API, except that `activeRuns` is present even if it is empty."""
     return {"jobs": [_to_plain_data(job) | {"activeRuns": _to_plain_data(job.active_runs)} for job in jobs]}
 
 
 def show_history(job: JobStatus) -> None:
-    """Print the table of a job's runs, and how many have succeeded, failed and been missed in total."""
+    """Print the table of a job's runs, and then the total numbers of successful, failed and missed runs."""
     runs, history = merge_runs(job), job.history or RunHistory()
     if not runs:
         echo(f"{job.id} has not run yet", escape=True)
@@ -141,7 +145,7 @@ def _describe_result(run: ListedRun) -> str:
     state = _STATES.get(run.status, run.status.lower())
     if run.exit_code:
         return f"{state} (exit code {run.exit_code})"
-    # Several missed times can share one entry.
+    # A run is "missed" if it did not start at its scheduled time. One entry can stand for several missed runs.
     return f"{state} ({run.count} times)" if run.count > 1 else state
 
 

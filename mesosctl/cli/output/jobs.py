@@ -1,10 +1,10 @@
-"""The views of `mesosctl job apply` and `mesosctl job destroy`.
+"""Prints the output of `mesosctl job apply` and `mesosctl job destroy`.
 
-A view (see `cli/view.py`) prints an operation's plan and its events, and builds the "document" for `--output json` or
-`yaml`. Here, the document of a dry run lists the planned changes. Otherwise it lists the changes that were actually
-made, even if the command has failed halfway. Each of those is an event in `self.events`.
+Each command has a view class here. The view prints the command's plan, and then an event for each job that has been
+changed. The base class collects these events in `self.events`.
 
-A plan's `verdict` is Marathon's judgement of the definitions, and its "findings" are the errors and warnings.
+The method `document` builds the data for `--output json` or `yaml`. In a dry run, it lists the planned changes.
+Otherwise it lists the events, so the list is correct even if the command has failed halfway.
 """
 
 from __future__ import annotations
@@ -20,8 +20,9 @@ from mesosctl.operations.apps.jobs import JobApplied, JobChange, JobRemoval, Job
 from mesosctl.support.text import plural
 
 _PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
-"""The words for each kind of change in a dry run. `_DONE` has those for a change that has been made."""
+"""The words for each kind of change in a dry run."""
 _DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
+"""The words for each kind of change after it has been made."""
 
 
 class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
@@ -35,6 +36,8 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
         self._dry_run = dry_run
         for warning in plan.warnings:
             echo(f"warning: {warning}", escape=True, err=True)
+        # `plan.verdict` has the errors and warnings that Marathon found in the definitions. `plan.accepted` has the
+        # codes of the errors that the user has overridden with `--accept`.
         show_warnings(plan.verdict, plan.accepted)
         for change in plan.changes:
             show_diff(change.diff)

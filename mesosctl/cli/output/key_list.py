@@ -1,7 +1,8 @@
-"""Prints the output of `mesosctl keys show`: the cluster's SSH keys, and where on the hosts each one is authorized.
+"""Prints the output of `mesosctl keys show`: the cluster's SSH keys, and where on the hosts each key is authorized.
 
-`inspection/ssh_keys.py` searches the hosts. A "place" is an authorized_keys file of one account on one host. mesosctl
-manages only marked blocks of lines in such a file.
+The hosts have already been searched, and the result is a `KeyList`. Each key in it has a list of `places`. A place is a
+line with that key in the authorized_keys file of one account on one host. mesosctl writes its own lines between marker
+comments, and calls such a group of lines a block.
 """
 
 from __future__ import annotations
@@ -17,8 +18,9 @@ HOST_LIST_WIDTH = 60
 
 
 def show_keys(listing: KeyList) -> None:
-    """Print each existing key with its fingerprint, its file, its public key and its places."""
+    """Print each key with its fingerprint, its file, its public key and its places."""
     for key in listing.keys:
+        # A key that has not been created yet is listed without a public key.
         if not key.public:
             continue
         echo(f"{key.kind}: {_compute_fingerprint(key)}{' (revoked)' if key.is_revoked else ''}")
@@ -47,10 +49,12 @@ def build_document(listing: KeyList) -> list[Fields]:
 
 
 def list_warnings(listing: KeyList, cluster: str) -> Iterator[str]:
-    """Yield a message for each reason why the list is empty or may be incomplete."""
+    """Yield a message for each reason why the list of keys is empty or may be incomplete."""
     if not any(key.public for key in listing.keys):
         yield f"{cluster} has no keys yet; create them with: mesosctl keys push"
 
+    # `failures` has the hosts that could not be searched at all, and `unsearched` has the unreadable accounts of each
+    # other host. `commands` has the hosts on which sshd has an AuthorizedKeysCommand.
     search = listing.search
     for cause in dict.fromkeys(failure.cause for failure in search.failures.values()):
         hosts = [name for name, failure in search.failures.items() if failure.cause == cause]
@@ -63,7 +67,7 @@ def list_warnings(listing: KeyList, cluster: str) -> Iterator[str]:
 
 
 def _describe_places(places: Sequence[KeyOccurrence]) -> Iterator[str]:
-    """Yield a line for each account and file that has a key, with the hosts on which it does."""
+    """Yield a line for each account and file that contains the key, with a list of the hosts concerned."""
     hosts_by_place: dict[tuple[str, str], list[str]] = {}
     for place in places:
         file = place.file

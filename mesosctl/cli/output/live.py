@@ -1,8 +1,10 @@
-"""Draws the progress of a run on a terminal, as a live table with a row for each host and a column for each stage.
+"""Draws a command's progress on a terminal, as a live table with a row for each host and a column for each stage.
 
-`Board` receives and stores the events of the run. `draw_live` shows it, and `LiveView` renders each frame. If the
-cluster has more hosts than the terminal has lines, the table instead counts the hosts in each stage, and lists those
-that have been busy longest.
+A stage is a part of the work, such as setting up ZooKeeper. `Board` stores the events that the hosts report.
+`draw_live` keeps the table on the screen, and `LiveView` renders each frame.
+
+If the cluster has more hosts than the terminal has lines, the table instead counts the hosts in each stage. The hosts
+that have been busy longest are listed below it.
 """
 
 from __future__ import annotations
@@ -29,9 +31,9 @@ RESERVED_LINES = 5
 GAP = 2
 """The number of spaces between two columns."""
 STEP_WIDTH = 26
-"""How many characters are reserved for the last column, which shows the step that a host is working on."""
+"""How many characters are reserved for the last column, which shows what each host is working on."""
 MAX_SLOW_HOSTS = 8
-"""How many busy hosts are listed at most below the counts of a large cluster."""
+"""The maximum number of busy hosts that are listed below the table of a large cluster."""
 
 
 @dataclass(slots=True)
@@ -47,19 +49,20 @@ class Cell:
 
 @dataclass(slots=True)
 class HostRow:
-    """A host's row in the table. `cells` has its state in each stage that it has begun."""
+    """A host's row in the table. `cells` has the host's state in each stage that it has begun, by stage name."""
 
     cells: dict[str, Cell] = field(default_factory=dict)
     step: str = ""
-    """The file, package or service that the host is working on, if that may take long, and otherwise ""."""
+    """The file, package or service that the host is working on. It is "" unless that work may take long."""
     step_begun: float = 0.0
     failure: HostFailure | None = None
 
 
 class Board:
-    """The state of a run so far. Its methods are those of a `ReportListener`.
+    """The progress of all hosts so far. The methods implement the `ReportListener` protocol.
 
-    The run's worker threads write it, one call at a time, while the drawing thread reads it.
+    The threads that work on the hosts call these methods, one call at a time. Meanwhile, the drawing thread reads the
+    attributes.
     """
 
     def __init__(self, title: str, hosts: Sequence[str], stages: Sequence[str]) -> None:
@@ -69,9 +72,7 @@ class Board:
         self.rows = {host: HostRow() for host in hosts}
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
-        """Add a column for a stage that was not in the initial list, after the columns of the stages that have
-        begun.
-        """
+        """Add a column if the stage was not in the initial list. It follows the stages that have already begun."""
         if stage not in self.stages:
             begun_stages = [name for name in self.stages if any(name in row.cells for row in self.rows.values())]
             position = len(begun_stages)
@@ -86,6 +87,7 @@ class Board:
         row.step, row.step_begun = resource, time.monotonic()
 
     def result(self, host: str, stage: str, result: Result) -> None:
+        """Record the result of a host's work on one file, package or service."""
         row = self.rows[host]
         row.step = ""
         if result.status in (Status.CHANGED, Status.PENDING):
@@ -101,16 +103,17 @@ class Board:
 
 @contextmanager
 def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
-    """Draw the board on a terminal while the body runs, and erase it afterwards.
+    """Draw the board on a terminal during the `with` block, and erase it afterwards.
 
-    The table also disappears for as long as the user is asked a question.
+    The table is also erased while the user is being asked a question. `keyboard.pausing` arranges that.
     """
     console = Console(file=stream)
     view = LiveView(board, console)
     active_table = ExitStack()
 
     def show() -> None:
-        # Create a new Live each time. One that is restarted would erase as many lines as it had drawn before.
+        # Create a new Live each time. A restarted Live would first erase as many lines as it had drawn before, and
+        # those lines now hold other text.
         table = Live(get_renderable=view.draw, console=console, refresh_per_second=REFRESHES_PER_SECOND, transient=True)
         active_table.enter_context(table)
 
@@ -177,7 +180,7 @@ class LiveView:
         host_column_width = max(map(len, ["host", *rows]))
         room = self._console.width - host_column_width - GAP - STEP_WIDTH
 
-        # Drop stages from the end that is farther from the current one.
+        # While the columns are too wide, drop the first or the last stage, whichever is farther from the current stage.
         while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > room:
             if current - first >= last - current:
                 first += 1
@@ -195,8 +198,10 @@ class LiveView:
         return Text(f"✔ {cell.changes}", style="yellow") if cell.changes else Text("✔", style="green")
 
     def _draw_stage_counts(self, rows: dict[str, HostRow]) -> RenderableType:
-        """Return the display for a large cluster: the number of hosts in each state of each stage, and the slowest
-        hosts.
+        """Return the display for a large cluster.
+
+        It has a row for each stage, which counts the hosts that are waiting, at work, done, changed and failed. The
+        slowest hosts are listed below.
         """
         table = _make_table()
         table.add_column("stage", no_wrap=True)
@@ -207,7 +212,8 @@ class LiveView:
         for stage in self._board.stages:
             cells = [cell for row in rows.values() if (cell := row.cells.get(stage))]
             failed_earlier = sum(row.failure is not None and stage not in row.cells for row in rows.values())
-            # One count and its colour for each of the columns above. A host that has failed earlier is not waiting.
+            # These are the count and the colour for each column, in the order of the headings. A host that has failed
+            # in an earlier stage does not count as waiting.
             counts = (
                 (len(rows) - len(cells) - failed_earlier, "bright_black"),
                 (sum(not cell.done for cell in cells), "cyan"),
@@ -217,12 +223,12 @@ class LiveView:
             )
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
 
-        # The stages take a line each, and one more is blank.
+        # The table takes a line for each stage, and is followed by a blank line.
         room = self._console.height - RESERVED_LINES - len(self._board.stages) - 1
         return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, MAX_SLOW_HOSTS)))
 
     def _draw_slowest_hosts(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
-        """Yield a line for each of the hosts that have been in their stage longest, at most `room` of them."""
+        """Yield a line for each of the hosts that have been in their current stage longest, up to `max_lines`."""
         at_work: list[tuple[float, str, str, HostRow]] = []
         for name, row in rows.items():
             # Copy the cells, because a worker thread may add one meanwhile.

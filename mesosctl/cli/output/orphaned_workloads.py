@@ -1,7 +1,7 @@
-"""Formats the tasks and volumes that are lost when Marathon's state is restored from a backup or recovered.
+"""Formats the tasks and volumes that are lost when Marathon's stored state is replaced, for example by a backup.
 
-Marathon kills the tasks that its restored state does not know, and releases their persistent volumes. The plans of the
-restore and recovery commands list these `Losses` before they ask for confirmation.
+Marathon kills the tasks that are missing from the new state, and releases their persistent volumes. The commands that
+restore or recover a cluster list these `Losses` before they ask for confirmation.
 """
 
 from __future__ import annotations
@@ -21,11 +21,12 @@ if TYPE_CHECKING:
 
 
 def format_losses(losses: Losses) -> Iterator[str]:
-    """Yield the plan's lines about the tasks and volumes that will be lost, or a line that says that none will."""
+    """Yield the lines that list the lost tasks and volumes. If nothing will be lost, yield a line saying so."""
     for line in (*format_task_counts(losses.tasks, "will end"), *losses.describe_volumes()):
         yield click.style(line, fg="red")
     yield from format_ownerless_volumes(losses.ownerless)
-    if losses.unasked:  # the agents that could not be asked for their tasks
+    # `unasked` has the hosts whose agents did not respond when they were asked for their tasks.
+    if losses.unasked:
         silent_hosts = host_list(losses.unasked, width=60)
         yield f"{silent_hosts} is not responding: any newer tasks there will be killed once it is back"
     elif not losses.tasks and not losses.volumes:
@@ -33,7 +34,7 @@ def format_losses(losses: Losses) -> Iterator[str]:
 
 
 def format_task_counts(tasks: Iterable[Task], fate: str) -> Iterator[str]:
-    """Yield a line for each app, with the number and hosts of its tasks. `fate` is a phrase such as "will end"."""
+    """Yield a line for each app, with the number and hosts of its tasks. An example of `verb_phrase` is "will end"."""
     hosts = defaultdict(list)
     for task in tasks:
         hosts[task.app].append(task.host)
@@ -42,7 +43,7 @@ def format_task_counts(tasks: Iterable[Task], fate: str) -> Iterator[str]:
 
 
 def format_ownerless_volumes(volumes: Iterable[Volume]) -> Iterator[str]:
-    """Yield a message for each volume that will remain on its host without an app."""
+    """Yield a message for each volume of an earlier Marathon installation. It stays on its host, and no app uses it."""
     for volume in volumes:
         yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
 

@@ -1,8 +1,9 @@
-"""Prints the progress of a run on the hosts as plain lines, for a pipe or a CI log.
+"""Prints a command's progress on the hosts as plain lines, for a pipe or a CI log.
 
-A run goes through stages, and applies resources such as files, packages and services on each host. Both classes here
-are `ReportListener`s, which the run's worker threads call for each event. `StageLog` is the default, and `VerboseLog`
-is for `--verbose`. On a terminal, the module `live` is normally used instead.
+A command works in stages, such as setting up ZooKeeper. In each stage, it applies resources to each host: files,
+packages, services and so on. The threads that work on the hosts report every event to a `ReportListener`, and both
+classes here implement that protocol. `StageLog` is the default, and `VerboseLog` is for `--verbose`. On a terminal, a
+live table is normally shown instead.
 """
 
 from __future__ import annotations
@@ -29,16 +30,17 @@ from mesosctl.tasks import STAGES, Stage
 
 TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
 SLOW_STEP_SECONDS = 5.0
-"""Seconds after which a step that is still running gets a line, so that a log shows what a run is waiting for."""
+"""A resource that takes longer than this many seconds gets a line, so that the log shows the cause of the wait."""
 MIN_FILES_TO_COUNT = 3
 """If at least this many files are new in one directory, they are counted instead of listed."""
 
 
 def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
-    """Return the title of each of a run's stages by its name, in their order.
+    """Map the name of each stage to its title, in the order in which the stages run.
 
-    The result includes the stages that any run may add: before the others, those that update the servers' record of the
-    cluster and upload an offline bundle; after them, the one that loads the bundle's Docker images.
+    Besides `stages`, the result has three stages that any command may add. `record.STAGE` updates the list of the
+    cluster's hosts that is stored on the servers. For hosts without internet access, `PARTS` uploads the installation
+    files, and `IMAGES` loads the Docker images.
     """
     return {stage.name: stage.title for stage in (record.STAGE, PARTS, *stages, IMAGES)}
 
@@ -46,7 +48,8 @@ def collect_stage_titles(stages: Iterable[Stage]) -> dict[str, str]:
 class StageLog:
     """Prints the changes of each stage when the stage ends, with one line for all hosts that share a change.
 
-    Failures and slow steps are printed immediately. A step is the work on one resource that may take long.
+    Failures and slow steps are printed immediately. A step is a host's work on one resource, such as installing a
+    package. Only steps that may take long are reported to `resource_started`.
     """
 
     def __init__(self, hosts: Sequence[str], stages: Sequence[Stage] = ()) -> None:
@@ -57,13 +60,14 @@ class StageLog:
         self._changes: dict[Result, set[str]] = {}
         """The changes of the current stage, each with the hosts that have made it."""
         self._steps: dict[str, str] = {}
-        """The step that each busy host is in."""
+        """The current step of each busy host, by host name."""
         self._timers: dict[str, threading.Timer] = {}
-        """For each step in `_steps`, the timer that reports it as slow."""
+        """For each step that is in progress on some host, the timer that will report the step as slow."""
         self._printing = threading.Lock()
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
-        # The same stage may be started several times, because the members of a quorum go through it one at a time.
+        # The same stage may be started several times. For example, ZooKeeper servers go through their stage one at a
+        # time, so that a majority stays up.
         if stage != self._stage:
             self.close()
             self._stage, self._has_heading = stage, False
@@ -100,7 +104,9 @@ class StageLog:
             self._print(line)
 
     def _end_step(self, host: str) -> None:
-        """Note that a host has finished its step, and cancel the step's timer if no other host is still in it."""
+        """Record that a host has finished its step. Cancel the step's timer unless another host is still working on
+        it.
+        """
         step = self._steps.pop(host, None)
         if step and step not in self._steps.values():
             self._timers.pop(step).cancel()
@@ -114,7 +120,7 @@ class StageLog:
         return format_on_hosts([host for host in self._hosts if host in hosts], len(self._hosts))
 
     def _print(self, line: str) -> None:
-        """Print a line, preceded by the stage's heading if it is the stage's first."""
+        """Print a line. Before the first line of a stage, print the stage's heading."""
         with self._printing:
             if not self._has_heading:
                 self._has_heading = True
@@ -125,16 +131,17 @@ class StageLog:
 def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[set[str]], str]) -> Iterator[str]:
     """Yield a line for each change, with its hosts. Many new files in one directory share a line.
 
-    `changes` has the hosts of each change, and `format_hosts` turns those into a phrase such as `on h1`.
+    `changes` maps each change to the hosts that have made it. `format_hosts` turns a set of hosts into a phrase such as
+    `on h1`.
     """
-    # New files are grouped by their directory and hosts. Every other change is a group of its own.
+    # New files are grouped under the key (directory, hosts). Every other change is alone under the key (result, hosts).
     groups: dict[tuple[str | Result, frozenset[str]], list[Result]] = {}
     for result, hosts in changes.items():
         is_new_file = get_added_kind(result) == "file" and result.status is Status.CHANGED
         directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
         groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
 
-    # Only a group of new files can have several members, so only a real directory is ever printed.
+    # `common_directory` is printed only for a group with several results. In such a group it is always a directory.
     for (common_directory, _), results in groups.items():
         on_hosts = format_hosts(changes[results[0]])
         if len(results) >= MIN_FILES_TO_COUNT:
@@ -144,7 +151,7 @@ def _format_changes(changes: Mapping[Result, set[str]], format_hosts: Callable[[
 
 
 class VerboseLog:
-    """Prints every event of every host as it happens, including what is up to date."""
+    """Prints every event of every host as it happens, even for resources that need no change."""
 
     def __init__(self) -> None:
         self._begun: dict[str, float] = {}
@@ -189,9 +196,10 @@ def _colour_status(status: Status) -> str:
 
 
 def log_line(line: str) -> None:
-    """Print a line from a worker thread.
+    """Print a line from any thread.
 
-    Such a thread has no click context, which would normally remove colours if NO_COLOR is set. So that is done here.
+    Colours must be removed if NO_COLOR is set. The main thread leaves that to its click context. Other threads have no
+    such context, so this function checks the variable itself.
     """
     # A closed pipe, as with `| head`, must not abort a run that is changing hosts.
     with suppress(BrokenPipeError):

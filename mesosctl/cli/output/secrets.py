@@ -1,7 +1,8 @@
 """Prints the output of the `mesosctl secret` commands, which manage the secrets that Marathon stores for apps.
 
-Each command that changes a secret has a view here (see `cli/view.py`), which prints its plan and outcome, and builds
-its JSON or YAML document. This module handles only names and metadata, never the value of a secret.
+Each command that changes a secret has a view class here. The view prints the command's plan and outcome, and its method
+`document` builds the data for `--output json` or `yaml`. This module handles only names and metadata, never the value
+of a secret.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ _SET_MESSAGES = {
 
 
 class _SecretView(MarathonView[P, Never, R]):
-    """The base of the views of commands that change the secret `name`.
+    """The base class for the output of commands that change the secret `name`.
 
-    `P` and `R` are the types of the plan and the outcome. These operations send no events, hence `Never`.
+    `P` is the type of the command's plan, and `R` is the type of its outcome. The middle parameter is the type of the
+    progress events. It is `Never`, because these commands send no events.
     """
 
     def __init__(self, connection: ClusterConnection, name: str) -> None:
@@ -38,7 +40,7 @@ class _SecretView(MarathonView[P, Never, R]):
         self._name = name
 
     def _show_outdated(self, secret: SecretStatus) -> None:
-        """Print the restart commands for the apps whose running tasks still have an older value of the secret."""
+        """Print a restart command for each app in `secret.outdated`. Their tasks still run with an older value."""
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
         for id in secret.outdated:
@@ -74,6 +76,8 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
 
 
 class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
+    """The view of `secret rollback`. `plan.target` describes the previous value, which will be restored."""
+
     def show_plan(self, plan: SecretRollbackPlan, *, dry_run: bool) -> None:
         if dry_run:
             changed_at = _format_to_minute(plan.target.changed_at)
@@ -93,6 +97,8 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
 
 
 class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
+    """The view of `secret remove`. `secret.used_by` has the ids of the apps and jobs that need the secret."""
+
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
             consumers = ", ".join(map(plan.secret.describe_user, plan.secret.used_by))
@@ -131,7 +137,8 @@ def build_secret_document(secret: SecretStatus) -> dict[str, object]:
 
 
 def _build_row(secret: SecretStatus) -> tuple[str, ...]:
-    # `used_by` has the ids of the apps and jobs that use the secret.
+    # `used_by` has the ids of the apps and jobs that use the secret. `describe_consumer` formats such an id for
+    # display.
     consumers = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
     changed = _format_to_minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
     return secret.name, changed, secret.changed_by or "-", ", ".join(consumers)

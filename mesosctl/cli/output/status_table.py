@@ -1,8 +1,8 @@
 """Prints the text output of `mesosctl status`.
 
-It has three parts: a table of each host's services, the problems that were found on hosts, and a summary of the whole
-cluster. `inspection/status.py` collects the data. The cluster is "green" if everything is healthy. A "component" is a
-part of the stack, such as ZooKeeper or the masters. "Pages" are the web UIs.
+The output has three parts: a table of each host's services, the problems that were found on hosts, and a summary of the
+whole cluster. The summary has a line for each component, such as ZooKeeper or the Mesos masters. It calls the cluster
+"green" if everything is healthy.
 """
 
 from __future__ import annotations
@@ -34,16 +34,20 @@ COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 _MODE_WIDTH = 12
 _HOST_LIST_WIDTH = 60
 CAUSES_SHOWN_AS_DOWN = ("unreachable", "refused", "timeout", "connection-lost")
-"""The causes of failure for which a host is shown as down.
+"""If a query of a host fails with one of these causes, the host is shown as down.
 
-After any other failure, such as a missing password, the host may be perfectly well, and is shown as unknown.
+After any other failure, such as a missing password, the host may be perfectly well. It is then shown as unknown.
 """
 COMMAND_PREFIX = "    mesosctl "
 """The prefix of a line with a command for the user to copy. Such a line is never wrapped."""
 
 
 def show_status(cluster: Cluster, status: ClusterStatus) -> None:
-    """Print the status of the cluster. If the inventory is too outdated for a meaningful status, say only that."""
+    """Print the status of the cluster.
+
+    The local inventory file may be so out of date that the status would mislead, for example if it lists the wrong
+    hosts. In that case, print only a warning about the inventory.
+    """
     if control_machine.makes_status_misleading(status.out_of_date):
         lines = [*_format_out_of_date(status), f"status {cluster.name}: unknown"]
     else:
@@ -64,7 +68,7 @@ def list_unprotected_ports(cluster: Cluster) -> list[int]:
 def _format_service_table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
     """Yield the lines of the table, which has a row for each service on each host.
 
-    A host that could not be queried, or that has no services, gets a row that says so.
+    A host also gets a row if it could not be queried, or if it has no services.
     """
     # Each of the first two columns has a minimum width, and is followed by a gap of two spaces.
     name_width = max(len("HOST"), *(len(host.host) for host in hosts)) + 2
@@ -99,7 +103,8 @@ def _format_restarts(service: ServiceState) -> str:
 
 def _format_mode(host: HostStatus, service: str) -> str:
     """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
-    # A "standing" is what a service reports about itself. A host has one for each of its roles.
+    # `host.standings` has the reports that the host's services give about themselves, by role, such as "master". A
+    # report's `state` is a word such as "leader".
     standings = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
     standing = next(standings, None)
     if not standing:
@@ -113,7 +118,7 @@ def _format_mode(host: HostStatus, service: str) -> str:
 
 
 def _format_host_problems(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
-    """Yield a paragraph for each failure or problem of the hosts. Hosts with the same problem share one."""
+    """Yield a paragraph for each failure or problem of the hosts. Hosts with the same problem share a paragraph."""
     problems: list[Problem] = []
     for host in hosts:
         if failure := host.failure:
@@ -131,8 +136,8 @@ def _format_host_problems(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
 def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     """Yield the summary below the table.
 
-    It has the health of each component, problems of the whole cluster, troubled apps, expiring certificates, versions,
-    and how to reach the web UIs. The last line says whether the cluster is green.
+    It shows the health of each component, problems of the whole cluster, troubled apps, expiring certificates,
+    versions, and how to reach the web UIs. The last line says whether the cluster is green.
     """
     yield ""
     failed_hosts = frozenset(host.host for host in status.hosts if host.failure)
@@ -140,16 +145,19 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         host.host for host in status.hosts if host.failure and host.failure.cause not in CAUSES_SHOWN_AS_DOWN
     }
     for component in COMPONENTS:
+        # `component.probe` defines how `status` queries the component, and under which key and title it appears.
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(failed_hosts)
             members = {host.name for host in cluster.with_role(component.role)}
-            # If all of a component's hosts may be up but could not be queried, do not call it unhealthy.
+            # If none of the component's hosts could be queried, but all of them may be up, do not call the component
+            # unhealthy.
             if members and members <= unknown_hosts:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_format_health(description, failed_hosts)}"
 
-    # Problems of the whole cluster: ZooKeeper has lost its data or its quorum, a master or an agent is not in the
-    # inventory, or apps and jobs are kept from running.
+    # These problems concern the whole cluster. `disasters` say that ZooKeeper has lost its data or its quorum.
+    # `unlisted` are about masters and agents that the inventory does not list. An app is "held" while a restore keeps
+    # it stopped, and a job while its previous run is stuck on an unreachable host.
     for problem in (*status.disasters, *status.unlisted, *work_causes.find_held_apps_and_jobs(status)):
         first_line, *more_lines = problem.text.split("\n")
         yield f"{click.style(problem.title, fg='red', bold=True)}: {first_line}"
@@ -180,16 +188,17 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
 
 def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
-    """Yield the warning that the inventory or the secrets on this machine are out of date, if they are."""
+    """Yield a warning if this machine's copy of the inventory or of the cluster's secrets is out of date."""
     if problem := status.out_of_date:
         yield click.style(problem.text[0].upper() + problem.text[1:], fg="yellow", bold=True)
         yield f"  → {problem.fix}"
 
 
 def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
-    """Yield the `mesosctl ssh` commands that forward the web UIs which this machine cannot reach directly.
+    """Yield `mesosctl ssh` commands that open tunnels to the web UIs.
 
-    There is one command for each host through which the connections go.
+    `pages` are the web UIs that this machine cannot reach directly. `page.via` is the host at the far end of the page's
+    tunnel. Pages with the same host share a command.
     """
     is_default_inventory = (
         Path(os.environ.get(find.INVENTORY_VARIABLE) or find.DEFAULT_FILE_NAME).resolve() == cluster.path.resolve()
@@ -209,14 +218,17 @@ def format_login_hints(cluster: Cluster) -> Iterator[str]:
     state = ClusterState(cluster.state_dir)
     if cluster.secure and state.password.exists():
         yield f"Log in to the pages and APIs as {OPERATOR}, with the password in {state.password}"
+        # `state.authorities` is the file with the cluster's CA certificates.
         yield f"Browsers trust the pages once you import {state.authorities}"
 
 
 def _format_health(description: Description, failed_hosts: frozenset[str]) -> str:
-    """Return the text of a component's line in the summary. `failed_hosts` are those that could not be queried."""
+    """Return the text of a component's line in the summary. `failed_hosts` are the hosts that could not be queried."""
+    # `description.missing` has the hosts that should run the component, but were not seen to take part in it.
     silent = [name for name in description.missing if name in failed_hosts]
     absent = [name for name in description.missing if name not in failed_hosts]
 
+    # `description.verdict` is the component's state in a word or two, such as "healthy" or "no leader".
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
     if absent:
         parts.append(f"not participating: {host_list(absent, _HOST_LIST_WIDTH)}")
