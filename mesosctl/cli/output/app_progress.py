@@ -102,9 +102,9 @@ class AppLines:
             # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
             if not (failure and app.crash_loop):
                 self._print_if_changed(id, f"{id}: {app.summary}")
-            if delay := _describe_delay(snapshot, app):
+            if wait_reason := _describe_delay(snapshot, app):
                 # Ignore the numbers in the message, such as seconds, when checking whether it has changed.
-                self._print_if_changed(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
+                self._print_if_changed(f"{id} waits", f"{id}: {wait_reason}", key=re.sub(r"\d+", "", wait_reason))
             if failure:
                 self._print_if_changed(f"{id} failed", f"{id}: {snapshot.describe_crashes(app)}", key=failure.task)
 
@@ -177,8 +177,8 @@ class AppBoard:
                 table.add_row(id, "", Text("·", style="bright_black"))
                 continue
             table.add_row(id, _draw_bar(app), app.summary)
-            if delay := _describe_delay(snapshot, app):
-                notes.append((f"{id}: {delay}", "yellow"))
+            if wait_reason := _describe_delay(snapshot, app):
+                notes.append((f"{id}: {wait_reason}", "yellow"))
             if crashes := snapshot.describe_crashes(app):
                 notes.append((f"{id}: {crashes}", "red"))
             for heading, lines in format_log_excerpt(self._excerpts.get(id, LogExcerpt())):
@@ -197,12 +197,12 @@ def _draw_bar(app: AppState) -> RenderableType:
     """
     from rich.text import Text
 
-    total = max(app.wanted, len(app.instances), 1)
+    instance_count = max(app.wanted, len(app.instances), 1)
     good = app.healthy if app.checked else app.running  # `checked`: the app has health checks
 
     text = Text()
-    drawn = 0
-    counted = 0
+    drawn_width = 0
+    instances_so_far = 0
     for count, style, mark in (
         (good, "green", "━"),
         (max(app.running - good - app.unhealthy, 0), "cyan", "━"),
@@ -211,8 +211,8 @@ def _draw_bar(app: AppState) -> RenderableType:
         (app.outdated, "bright_black", "━"),
     ):
         # Round the running total instead of each part, so that the rounding errors do not add up.
-        counted += count
-        width = min(BAR_WIDTH, round(BAR_WIDTH * counted / total)) - drawn
+        instances_so_far += count
+        width = min(BAR_WIDTH, round(BAR_WIDTH * instances_so_far / instance_count)) - drawn_width
         text.append(mark * max(width, 0), style=style)
-        drawn += max(width, 0)
-    return text.append("·" * (BAR_WIDTH - drawn), style="bright_black")
+        drawn_width += max(width, 0)
+    return text.append("·" * (BAR_WIDTH - drawn_width), style="bright_black")

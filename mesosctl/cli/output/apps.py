@@ -203,11 +203,13 @@ def _show_losses(losses: DestructionLosses) -> None:
         echo(line)
 
 
-def _describe_replaced_deployment(running: RunningDeployment, *, dry_run: bool) -> str:
+def _describe_replaced_deployment(deployment: RunningDeployment, *, dry_run: bool) -> str:
     """Return the warning that the planned change will replace a deployment that is still in progress."""
     # A deployment's version is the time at which it began.
-    begun = f"begun {format_age(running.version) or 'some time'} ago" + (f" by {running.by}" if running.by else "")
-    return f"this {will(dry_run)} replace the deployment {running.id} of {', '.join(running.affected)}, {begun}"
+    begun = f"begun {format_age(deployment.version) or 'some time'} ago" + (
+        f" by {deployment.by}" if deployment.by else ""
+    )
+    return f"this {will(dry_run)} replace the deployment {deployment.id} of {', '.join(deployment.affected)}, {begun}"
 
 
 def _add_event_to_document(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> None:

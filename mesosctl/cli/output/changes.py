@@ -134,15 +134,15 @@ def group_changes(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHost
 
     Without `diffs`, changes that differ only in their diffs count as the same.
     """
-    stages: dict[str, dict[Result, ChangeOnHosts]] = {}
-    for name, host in report.hosts.items():
-        for stage in host.stages:
+    changes_by_stage: dict[str, dict[Result, ChangeOnHosts]] = {}
+    for host_name, host_report in report.hosts.items():
+        for stage in host_report.stages:
             for result in stage.results:
                 if result.status in CHANGE_STATUSES:
-                    changes = stages.setdefault(stage.stage, {})
+                    changes = changes_by_stage.setdefault(stage.stage, {})
                     shown = result if diffs else replace(result, diff="")
-                    changes.setdefault(shown, ChangeOnHosts(shown)).hosts.append(name)
-    return {stage: list(changes.values()) for stage, changes in stages.items()}
+                    changes.setdefault(shown, ChangeOnHosts(shown)).hosts.append(host_name)
+    return {stage: list(changes.values()) for stage, changes in changes_by_stage.items()}
 
 
 def _format_change_line(text: str, hosts: Sequence[str], host_count: int) -> str:

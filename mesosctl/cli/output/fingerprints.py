@@ -35,8 +35,8 @@ def show_keys(plan: TrustPlan) -> None:
     for decision in plan.decisions:
         if decision.server.problem:
             echo(f"\n{decision.server.problem}", wrap=True)
-    for alarm in _format_warnings(plan):
-        echo(click.style(wrap_message(f"\n{alarm}"), fg="red", bold=True))
+    for warning in _format_warnings(plan):
+        echo(click.style(wrap_message(f"\n{warning}"), fg="red", bold=True))
 
 
 def confirm_keys(plan: TrustPlan) -> None:
@@ -83,18 +83,18 @@ def _format_warnings(plan: TrustPlan) -> Iterator[str]:
         yield "\n".join([_describe_changed_keys(changed, "NOT trusted."), *_explain_how_to_trust(changed)])
 
 
-def _describe_changed_keys(servers: Sequence[HostKeyScan], fate: str) -> str:
+def _describe_changed_keys(servers: Sequence[HostKeyScan], ending: str) -> str:
     """Return the warning that these servers' keys have changed. `ending` completes the sentence "The new key is …"."""
     if len(servers) > 1:
         names = ", ".join(host_ranges([server.host for server in servers]))
         return (
             f"THE KEYS OF {names} HAVE CHANGED. `mesosctl hosts list` shows the stored ones.\n"
-            f"Someone may be intercepting the connections, or the hosts were reinstalled. The new keys are {fate}"
+            f"Someone may be intercepting the connections, or the hosts were reinstalled. The new keys are {ending}"
         )
     stored = ", ".join(f"{key.type} {key.fingerprint} ({key.source})" for key in servers[0].stored)
     return (
         f"THE KEY OF {servers[0].host} HAS CHANGED. Stored: {stored}.\n"
-        f"Someone may be intercepting the connection, or the host was reinstalled. The new key is {fate}"
+        f"Someone may be intercepting the connection, or the host was reinstalled. The new key is {ending}"
     )
 
 

@@ -126,14 +126,21 @@ def format_local_time(text: str | None) -> str:
 
 
 def _build_job_row(job: JobStatus) -> tuple[str, ...]:
-    schedule, upcoming = "-", "-"
+    schedule, next_run = "-", "-"
     if job.schedules:
         schedule = f"{job.schedules[0].cron} ({job.schedules[0].timezone})"
-        upcoming = format_local_time(job.next_run_at) if job.next_run_at else "disabled"
+        next_run = format_local_time(job.next_run_at) if job.next_run_at else "disabled"
 
-    last = find_last_result(job)
-    success = format_local_time(job.history.last_success_at if job.history else None)
-    return job.id, schedule, upcoming, str(len(job.active_runs)), _describe_result(last) if last else "-", success
+    last_run = find_last_result(job)
+    last_success = format_local_time(job.history.last_success_at if job.history else None)
+    return (
+        job.id,
+        schedule,
+        next_run,
+        str(len(job.active_runs)),
+        _describe_result(last_run) if last_run else "-",
+        last_success,
+    )
 
 
 def _build_run_row(run: ListedRun) -> tuple[str, ...]:

@@ -48,19 +48,19 @@ def build_document(listing: KeyList) -> list[Fields]:
     ]
 
 
-def list_warnings(listing: KeyList, cluster: str) -> Iterator[str]:
+def list_warnings(listing: KeyList, cluster_name: str) -> Iterator[str]:
     """Yield a message for each reason why the list of keys is empty or may be incomplete."""
     if not any(key.public for key in listing.keys):
-        yield f"{cluster} has no keys yet; create them with: mesosctl keys push"
+        yield f"{cluster_name} has no keys yet; create them with: mesosctl keys push"
 
     # `failures` has the hosts that could not be searched at all, and `unsearched` has the unreadable accounts of each
     # other host. `commands` has the hosts on which sshd has an AuthorizedKeysCommand.
     search = listing.search
     for cause in dict.fromkeys(failure.cause for failure in search.failures.values()):
-        hosts = [name for name, failure in search.failures.items() if failure.cause == cause]
+        hosts = [host for host, failure in search.failures.items() if failure.cause == cause]
         yield f"warning: the keys on {host_list(hosts, HOST_LIST_WIDTH)} are not listed: {cause}"
-    for name, accounts in search.unsearched.items():
-        yield f"warning: the keys of {list_some(accounts, 'accounts')} on {name} could not be read"
+    for host, accounts in search.unsearched.items():
+        yield f"warning: the keys of {list_some(accounts, 'accounts')} on {host} could not be read"
     if search.commands:
         hosts_text = host_list(search.commands, HOST_LIST_WIDTH)
         yield f"note: on {hosts_text}, sshd also gets keys from its AuthorizedKeysCommand; those are not listed"

@@ -173,15 +173,17 @@ class LiveView:
     def _choose_visible_stages(self, rows: dict[str, HostRow]) -> list[str]:
         """Return the current stage, and as many of the stages around it as fit the terminal's width."""
         stages = self._board.stages
-        begun = [number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())]
-        current = max(begun, default=0)
+        begun_indexes = [
+            number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())
+        ]
+        current = max(begun_indexes, default=0)
         first, last = 0, len(stages) - 1
 
         host_column_width = max(map(len, ["host", *rows]))
-        room = self._console.width - host_column_width - GAP - STEP_WIDTH
+        available_width = self._console.width - host_column_width - GAP - STEP_WIDTH
 
         # While the columns are too wide, drop the first or the last stage, whichever is farther from the current stage.
-        while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > room:
+        while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > available_width:
             if current - first >= last - current:
                 first += 1
             else:
@@ -224,10 +226,10 @@ class LiveView:
             table.add_row(stage, *(Text(str(count) if count else "·", style=style) for count, style in counts), "")
 
         # The table takes a line for each stage, and is followed by a blank line.
-        room = self._console.height - RESERVED_LINES - len(self._board.stages) - 1
-        return Group(table, Text(), *self._draw_slowest_hosts(rows, min(room, MAX_SLOW_HOSTS)))
+        free_lines = self._console.height - RESERVED_LINES - len(self._board.stages) - 1
+        return Group(table, Text(), *self._draw_slowest_hosts(rows, min(free_lines, MAX_SLOW_HOSTS)))
 
-    def _draw_slowest_hosts(self, rows: dict[str, HostRow], room: int) -> Iterator[Text]:
+    def _draw_slowest_hosts(self, rows: dict[str, HostRow], max_lines: int) -> Iterator[Text]:
         """Yield a line for each of the hosts that have been in their current stage longest, up to `max_lines`."""
         at_work: list[tuple[float, str, str, HostRow]] = []
         for name, row in rows.items():
@@ -237,7 +239,7 @@ class LiveView:
                     at_work.append((cell.begun, name, stage, row))
 
         at_work.sort(key=lambda item: item[0])  # by the time at which the stage was begun
-        for begun, name, stage, row in at_work[: max(room, 0)]:
+        for begun, name, stage, row in at_work[: max(max_lines, 0)]:
             clock = format_clock(time.monotonic() - begun)
             text = Text(f"{name}  {stage}  {clock}  ", no_wrap=True, overflow="ellipsis")
             yield text.append(row.step, style="cyan")

@@ -33,13 +33,13 @@ def format_losses(losses: Losses) -> Iterator[str]:
         yield "no task will end, and no volume will be released"
 
 
-def format_task_counts(tasks: Iterable[Task], fate: str) -> Iterator[str]:
+def format_task_counts(tasks: Iterable[Task], verb_phrase: str) -> Iterator[str]:
     """Yield a line for each app, with the number and hosts of its tasks. An example of `verb_phrase` is "will end"."""
-    hosts = defaultdict(list)
+    hosts_by_app = defaultdict(list)
     for task in tasks:
-        hosts[task.app].append(task.host)
-    for app, names in sorted(hosts.items()):
-        yield f"{plural(len(names), 'task')} of {app} {fate}, on {host_list(sorted(set(names)), width=60)}"
+        hosts_by_app[task.app].append(task.host)
+    for app, hosts in sorted(hosts_by_app.items()):
+        yield f"{plural(len(hosts), 'task')} of {app} {verb_phrase}, on {host_list(sorted(set(hosts)), width=60)}"
 
 
 def format_ownerless_volumes(volumes: Iterable[Volume]) -> Iterator[str]:

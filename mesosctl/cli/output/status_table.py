@@ -105,13 +105,13 @@ def _format_mode(host: HostStatus, service: str) -> str:
     """Return the last columns of a service's row: its mode, such as `leader`, and ZooKeeper's number of clients."""
     # `host.standings` has the reports that the host's services give about themselves, by role, such as "master". A
     # report's `state` is a word such as "leader".
-    standings = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
-    standing = next(standings, None)
-    if not standing:
+    reports = (host.standings.get(component.role) for component in COMPONENTS if component.service == service)
+    report = next(reports, None)
+    if not report:
         return ""
 
-    state = standing.state
-    clients = str(standing.connections) if isinstance(standing, ZooKeeperMember) else ""
+    state = report.state
+    clients = str(report.connections) if isinstance(report, ZooKeeperMember) else ""
     mode = state if state.works else click.style(state, fg="red")
     padding = " " * (_MODE_WIDTH - len(state))  # computed without the colour codes
     return mode + padding + clients
@@ -148,10 +148,10 @@ def _format_summary(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
         # `component.probe` defines how `status` queries the component, and under which key and title it appears.
         if health := status.healths.get(component.probe.summary_key):
             description = health.describe(failed_hosts)
-            members = {host.name for host in cluster.with_role(component.role)}
+            component_hosts = {host.name for host in cluster.with_role(component.role)}
             # If none of the component's hosts could be queried, but all of them may be up, do not call the component
             # unhealthy.
-            if members and members <= unknown_hosts:
+            if component_hosts and component_hosts <= unknown_hosts:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_format_health(description, failed_hosts)}"
 
@@ -225,15 +225,15 @@ def format_login_hints(cluster: Cluster) -> Iterator[str]:
 def _format_health(description: Description, failed_hosts: frozenset[str]) -> str:
     """Return the text of a component's line in the summary. `failed_hosts` are the hosts that could not be queried."""
     # `description.missing` has the hosts that should run the component, but were not seen to take part in it.
-    silent = [name for name in description.missing if name in failed_hosts]
-    absent = [name for name in description.missing if name not in failed_hosts]
+    unresponsive = [name for name in description.missing if name in failed_hosts]
+    not_participating = [name for name in description.missing if name not in failed_hosts]
 
     # `description.verdict` is the component's state in a word or two, such as "healthy" or "no leader".
     parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
-    if absent:
-        parts.append(f"not participating: {host_list(absent, _HOST_LIST_WIDTH)}")
-    if silent:
-        parts.append(f"did not respond: {host_list(silent, _HOST_LIST_WIDTH)}")
+    if not_participating:
+        parts.append(f"not participating: {host_list(not_participating, _HOST_LIST_WIDTH)}")
+    if unresponsive:
+        parts.append(f"did not respond: {host_list(unresponsive, _HOST_LIST_WIDTH)}")
     if description.trouble:
         parts.append(click.style(description.trouble, fg="red"))
     return "; ".join(parts)
