@@ -50,8 +50,8 @@ _convert_cached = lru_cache(maxsize=4096)(Resources.from_messages)
 class MasterTask(Struct, eq=False, gc=False):
     """A task that was sent to an agent. Its `executor_id` is None if it runs under the built-in command executor.
 
-    There may be hundreds of thousands of tasks, so Python's garbage collector is told to ignore them and their statuses
-    (`gc=False`). That is safe because they are never part of a reference cycle.
+    There may be hundreds of thousands of tasks, so `gc=False` tells Python's garbage collector to ignore these objects.
+    The same is done for their statuses. This is safe because neither is ever part of a reference cycle.
     """
 
     info: TaskInfo
@@ -60,11 +60,13 @@ class MasterTask(Struct, eq=False, gc=False):
     executor_id: str | None
     resources: Resources
     state: TaskState = TaskState.TASK_STAGING
-    """The newest state, which the framework may not know yet."""
+    """The newest state that the agent has reported. The framework may not have been told about it yet."""
     statuses: tuple[TaskStatus, ...] = ()
-    """The statuses that were sent to the framework. Of consecutive ones with the same state, only the last is kept."""
+    """The statuses that were sent to the framework. If consecutive statuses have the same state, only the last is
+    kept.
+    """
     told: TaskStatus | None = None
-    """The status that was last sent to the framework."""
+    """The status that the framework was last told about. None until the first status has been sent."""
 
     @property
     def id(self) -> str:
@@ -82,7 +84,7 @@ class MasterTask(Struct, eq=False, gc=False):
 
 @dataclass(eq=False)
 class MasterExecutor:
-    """An executor that runs on an agent, with the resources that it uses besides those of its tasks."""
+    """An executor that runs on an agent. `resources` are for the executor itself, and exclude its tasks' resources."""
 
     info: ExecutorInfo
     framework_id: str
@@ -108,15 +110,15 @@ class MasterOffer:
 
 @dataclass(frozen=True)
 class PendingInverseOffer:
-    """A request that a framework leave an agent before its maintenance, which the scheduler has not answered yet."""
+    """An unanswered request that a framework leave an agent, because the agent is scheduled for maintenance."""
 
     message: offers.InverseOffer
     framework_id: str
     agent_id: str
     stream: str | None
-    """The stream of the scheduler that got it."""
+    """The stream on which the request was sent to the scheduler."""
     made: float
-    """When it was made, by the monotonic clock."""
+    """When the request was made, by the monotonic clock."""
 
 
 @dataclass(eq=False)
@@ -136,9 +138,9 @@ class Framework:
     pid: str | None = None
     """The address of the scheduler that subscribed last, if it uses the old libmesos driver instead of HTTP."""
     aborted: bool = False
-    """Whether its libmesos driver was aborted, after which it gets no more offers."""
+    """Whether the scheduler's libmesos driver was aborted. An aborted framework gets no more offers."""
     recovered: bool = False
-    """Whether the master knows it only from agents' reports, because it has not subscribed to this master yet."""
+    """Whether the master knows the framework only from agents' reports. Its scheduler has not subscribed here yet."""
     reregistered: float = 0.0
     """When a scheduler last subscribed again for this framework, or 0 if that has not happened."""
     unregistered: float = 0.0
@@ -200,7 +202,7 @@ class Framework:
         return Form.REFINED if self.can(Capability.RESERVATION_REFINEMENT) else Form.SIMPLE
 
     def complete(self, task: MasterTask) -> None:
-        """Move a task from the running ones to the history."""
+        """Move a task from `tasks` to the history."""
         self.tasks.pop(task.id, None)
         self.completed.append(task)
 
@@ -214,7 +216,7 @@ class Framework:
             )
 
     def mark_task_unreachable(self, task: MasterTask) -> None:
-        """Move a task to the unreachable ones. If there are too many of those, drop the oldest."""
+        """Move a task from `tasks` to `unreachable`. If `unreachable` grows too large, drop its oldest task."""
         self.tasks.pop(task.id, None)
         self.unreachable[task.id] = task
         while len(self.unreachable) > self.max_unreachable:
@@ -227,7 +229,10 @@ def _last_status_time(task: MasterTask) -> float:
 
 
 class Restriction(Struct, frozen=True):
-    """An operator's decision that an agent is deactivated and, if `drain` is set, also draining or drained."""
+    """An operator's decision to deactivate an agent, so that its resources are not offered.
+
+    If `drain` is set, the agent is also being drained of its tasks, or has been drained.
+    """
 
     drain: DrainInfo | None = msgspec.field(name="drain", default=None)
 
@@ -244,9 +249,10 @@ class RegisteredAgent:
     registered: float
     """When the agent first registered."""
     order: tuple[int, int] = (0, 0)
-    """How often the agent had been started, and had tried to register since then, at its newest registration.
+    """The sequence number of the agent's newest registration: (start of the agent, attempt to register).
 
-    The master uses this to recognize older registrations that arrive late.
+    For example, (3, 2) is the second attempt after the agent's third start. The master compares these numbers to
+    recognize an older registration that arrives late.
     """
     capabilities: tuple[AgentInfo.Capability, ...] = ()
     stream: str | None = None
@@ -262,12 +268,12 @@ class RegisteredAgent:
     """The resources in use, by framework id."""
     offers: dict[str, MasterOffer] = field(default_factory=dict)
     killed: set[tuple[str, str]] = field(default_factory=set)
-    """The tasks that it was told to kill, by framework id and task id.
+    """The tasks that the agent was told to kill, by framework id and task id.
 
-    If the agent reconnects and still has one of them, it is told again.
+    If the agent reconnects and still has such a task, the master repeats the request to kill it.
     """
     unavailability: Unavailability | None = None
-    """The time for which maintenance of its machine is scheduled, if any."""
+    """The period in which the agent's machine is scheduled for maintenance, if any."""
     restriction: Restriction | None = None
     """Set while an operator has deactivated or drained the agent."""
     drain_started: float | None = None
@@ -284,7 +290,8 @@ class RegisteredAgent:
     answers_probes: bool = False
     """Whether the leading master's TCP probes reach the agent's port.
 
-    If they do, a firewall cannot explain why they later go unanswered (see `host_watch.py`).
+    If so, no firewall drops the probes. The master can then conclude from unanswered probes that the host is lost (see
+    `host_watch.py`).
     """
 
     @property
@@ -314,7 +321,9 @@ class RegisteredAgent:
         return f"{self.id} at {self.pid} ({self.info.hostname})"
 
     def update_from_registration(self, agent: RegisteredAgent) -> None:
-        """Copy the data of a newer registration of this agent. `AgentReconciler` handles the tasks."""
+        """Copy the data of a newer registration of this agent. The tasks are not copied: `AgentReconciler` merges
+        them.
+        """
         self.info = agent.info
         self.ip = agent.ip
         self.version = agent.version
@@ -326,7 +335,7 @@ class RegisteredAgent:
         self.answers_probes = agent.answers_probes
 
     def hold(self, framework: Framework, resources: Resources) -> None:
-        """Add resources to those that a framework uses, both on this agent and in total."""
+        """Count resources as used by a framework, both on this agent and in the framework's total."""
         self.used[framework.id] = self.used.get(framework.id, NOTHING) + resources
         framework.used = framework.used + resources
 
@@ -338,7 +347,7 @@ class RegisteredAgent:
             del self.acknowledged[oldest_uuid]
 
     def release(self, framework: Framework, resources: Resources) -> None:
-        """Subtract resources from those that a framework uses, both on this agent and in total."""
+        """Stop counting resources as used by a framework, both on this agent and in the framework's total."""
         remaining = self.used.get(framework.id, NOTHING) - resources
         if remaining:
             self.used[framework.id] = remaining
@@ -354,7 +363,7 @@ def format_agent_pid(ip: str, port: int) -> str:
 
 @dataclass(frozen=True)
 class Unreachable:
-    """An agent that does not answer, and since when."""
+    """An agent that the master has marked unreachable, with the time of that decision."""
 
     agent: RegisteredAgent
     since: TimeInfo

@@ -7,12 +7,12 @@ Each record has a kind and a name. A change takes effect only after it is durabl
         ...
     registrar.put(WEIGHTS, role, weight, done=lambda: ...)         # None in place of the record deletes it
 
-This module does no I/O. It collects changes into batches and emits a `Persist` action for one batch at a time, which
-`server.py` writes. Each `done` callback is called once its change is durable, in the order of the changes. Callers need
-not handle failures, because a master that cannot write exits.
+This module does no I/O. It collects changes into batches, and hands one batch at a time to `server.py` as a `Persist`
+action. `server.py` writes the batch and reports back. The `done` callbacks are then called in the order of the changes.
+Callers need not handle failures, because a master that cannot write exits.
 
-Records must be small, so store one for each role, machine or agent instead of one for all. `Registrar.problem` checks
-whether a record is too large.
+Records must be small. So store a separate record for each role, machine or agent, and not a list of them all.
+`Registrar.find_size_problem` checks whether a record is too large.
 """
 
 from __future__ import annotations
@@ -44,7 +44,11 @@ Done = Callable[[], object]
 
 @dataclass(frozen=True)
 class RecordKind(Generic[T]):
-    """A kind of record. `name` is part of the stored keys and must never change. New fields of `type` need defaults."""
+    """A kind of record, such as the weights of roles.
+
+    `name` is part of the stored keys, so it must never change. A field that is added to `type` needs a default, so that
+    records without the field can still be read.
+    """
 
     name: str
     type: type[T]
@@ -59,7 +63,7 @@ class Registrar:
         self._encode = msgspec.json.Encoder().encode
         self._recovered: dict[str, dict[str, bytes]] = {}
         self.unreadable: dict[str, str] = {}
-        """The reason why each unreadable record could not be decoded, by its key."""
+        """The records that could not be decoded. Maps the key of each record to the reason."""
         self._queued_changes: dict[str, bytes | None] = {}
         """The changes for the next batch, by key. A value of None deletes the record."""
         self._sizes: dict[str, int] = {}
@@ -138,8 +142,8 @@ class Registrar:
     def on_persisted(self) -> None:
         """Call the callbacks of the batch that has just become durable, and then write the next batch.
 
-        The callbacks are spread over several turns of the event loop if necessary, because one batch may admit all
-        agents of a cluster with their tasks.
+        The callbacks can take long: after a failover, one batch may register all agents of a cluster with their tasks.
+        So `each_in_turn` lets the event loop do other work between the callbacks if necessary.
         """
         assert self._batch_callbacks is not None
         each_in_turn(self._clock, lambda done: done(), [*self._batch_callbacks, self._finish_batch])
@@ -157,7 +161,7 @@ class Registrar:
 
 
 class Record(NamedTuple):
-    """A record to write. If `value` is None it is removed."""
+    """A record to write. If `value` is None, the record is deleted instead."""
 
     kind: RecordKind[Any]
     name: str

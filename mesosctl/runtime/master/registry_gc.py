@@ -1,8 +1,9 @@
-"""Periodically deletes old agents from the registry, the Mesos master's durable storage, so that it stays small.
+"""Periodically deletes the records of old agents, to keep the Mesos master's registry (its durable storage) small.
 
-This affects only agents that are unreachable or were marked gone. Such an agent is deleted when it has been in that
-state for longer than `registry_max_agent_age`. If more than `registry_max_agent_count` agents are in that state, the
-oldest are deleted too. If a scheduler later asks about a task of a deleted agent, the answer is TASK_UNKNOWN.
+This affects only agents that are unreachable, or that an operator has marked gone. Such an agent is deleted when it has
+been in that state for longer than `registry_max_agent_age`. If more than `registry_max_agent_count` agents are in that
+state, the oldest are deleted too. If a scheduler later asks about a task of a deleted agent, the answer is
+TASK_UNKNOWN.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ class RegistryGc:
         }
         for agent_id in self._select_agents_to_delete(unreachable_since):
             self._agents.forget(agent_id)
+        # `Draining` also keeps the records of the agents that were marked gone.
         for agent_id in self._select_agents_to_delete(self._state.gone):
             self._draining.forget(agent_id)
 
@@ -46,6 +48,7 @@ class RegistryGc:
         excess_count = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
         expired = (agent_id for agent_id in oldest_first[excess_count:] if since[agent_id] < earliest)
-        # A deactivated or drained agent does not expire. It would return as an active agent after a long repair.
+        # An agent that an operator has deactivated or drained does not expire. Without its record, an agent that
+        # returns from a long repair would be active again.
         unrestricted = [agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)]
         return oldest_first[:excess_count] + unrestricted

@@ -1,8 +1,8 @@
 """Creates and removes reservations and persistent volumes on the agents of a Mesos master.
 
-Each such operation is a list of *conversions*, which replace some of an agent's resources by others, for example
-unreserved disk by reserved disk. `Reservations` performs the operations of operators. `convert_agent_resources` is also
-used for the operations that a framework sends in an ACCEPT call.
+Each such operation is a list of *conversions*. A conversion replaces some of an agent's resources by others, for
+example unreserved disk by reserved disk. The class `Reservations` handles the requests that come from the operator API.
+The function `convert_agent_resources` also serves the operations that a framework sends in an ACCEPT call.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ class Reservations:
     def _rescind_offers_containing(self, agent: RegisteredAgent, needed: Resources) -> None:
         """Rescind the agent's offers that contain some of the `needed` resources.
 
-        They are rescinded with the default filter, so that the allocator does not offer the same resources to the same
-        framework again at once.
+        The default `Filters()` makes the allocator wait a few seconds before it offers the same resources to the same
+        framework again.
         """
         for offer in [*agent.offers.values()]:
             still_needed = needed - offer.resources.to_unallocated()
@@ -82,8 +82,8 @@ def convert_agent_resources(state: State, agent: RegisteredAgent, resource_conve
     agent.total = apply_conversions(old_total, (conversion.to_unallocated() for conversion in resource_conversions))
 
     if emptied_disks := find_mount_disks_with_volumes(old_total) - find_mount_disks_with_volumes(agent.total):
-        # These disks may still hold the data of their destroyed volumes. Do not offer them until the agent's next
-        # answer to a ping says whether they do.
+        # A volume was destroyed on each of these disks, but the agent may not have erased its data yet. So do not offer
+        # the disks for now. The agent's next answer to a ping reports which disks still hold data.
         withheld = state.allocator.withheld(agent.id)
         state.allocator.withhold(agent.id, replace(withheld, disks=withheld.disks | emptied_disks))
 

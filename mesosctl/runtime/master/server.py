@@ -1,9 +1,11 @@
 """Does the I/O of the Mesos master: serves schedulers and agents over HTTP, and writes the registry.
 
-The master's logic is the state machine in `core.py`. This module passes it the calls of schedulers and the messages of
-agents, and carries out the *actions* that it emits, such as sending an event or storing records. A subscribed scheduler
-or a registered agent keeps one HTTP response open, its *stream*, which the core knows only by id. The routes for
-operators are in `endpoints.py`.
+The master's logic is a state machine, the *core* (`Server.master`, see `core.py`). This module passes the calls of
+schedulers and the messages of agents to the core. The core emits *actions*, such as sending an event or storing
+records, and this module carries them out.
+
+A subscribed scheduler or a registered agent keeps one HTTP response open, its *stream*. The core knows only the id of
+each stream. The routes for operators are in `endpoints.py`.
 """
 
 from __future__ import annotations
@@ -59,7 +61,10 @@ log = logging.getLogger(__name__)
 
 STREAM_ID_HEADER = "Mesos-Stream-Id"
 MAX_RECORD_BYTES = 128 * 2**20
-"""The size limit for a message from an agent. A registration lists all the agent's current and past tasks."""
+"""The size limit for a message from an agent.
+
+It is large because a registration lists all the agent's current and past tasks.
+"""
 
 
 class SchedulerStream(Protocol):
@@ -83,13 +88,19 @@ class Server:
         self.master = Master(options, LoopClock(), self._carry_out)
         self.storage = storage or MemoryStorage()
         self.guard: Callable[[], None] = lambda: None
-        """Called before any message is sent. `program.py` sets it to a check that exits if the leadership is lost."""
+        """Exits the process if this master has lost the leadership. Called before any message is sent.
+
+        The default does nothing. `program.py` installs the real check.
+        """
 
         self.schedulers: dict[str, SchedulerStream] = {}
         """The connections to schedulers, by stream id."""
         self._agents: dict[str, RecordStream] = {}
         self.delegation_keys: dict[str, str | None] = {}
-        """The key that signs the requests which the master forwards to an agent, by the id of the agent's stream."""
+        """Each agent's signing key, by the id of the agent's stream.
+
+        The master uses the key to sign the requests that it forwards to the agent.
+        """
 
         self._agent_encoder = msgspec.json.Encoder()
         self._agent_decoder: msgspec.json.Decoder[agent_protocol.FromAgent] = msgspec.json.Decoder(
@@ -105,7 +116,8 @@ class Server:
     async def handle_scheduler_request(self, request: web.Request) -> web.StreamResponse:
         """Handle a request to `/api/v1/scheduler`.
 
-        If a call without a stream id is refused, the reason is logged. Such a call is usually a SUBSCRIBE.
+        If a call without a stream id is refused, the reason is logged. Such a call is usually a SUBSCRIBE, so the log
+        shows why a framework cannot connect.
         """
         try:
             return await self._handle_scheduler_call(request)
@@ -124,10 +136,11 @@ class Server:
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         check_call(call)
-        # `read_body` runs the check of the size limits in a thread if the body is large.
+        # Check the call's size limits. The body has been read already: `read_body` is used here only because it moves
+        # the check to a thread if the body is large.
         await read_body(request, lambda _: check_limits(call, self.master.state.options.limits))
 
-        # Describe the calls that add or remove a framework for the audit log.
+        # Calls that add or remove a framework get a description in the audit log.
         if call.subscribe or call.type is Call.Type.TEARDOWN:
             framework_id = call.framework_id.value if call.framework_id else ""
             name = call.subscribe.framework_info.name if call.subscribe else ""
@@ -136,6 +149,7 @@ class Server:
         caller = principal_of(request)
         principal = caller.name if caller else None
         call = fill_in_principal(call, principal)
+        # Apply the rate limit.
         if delay := self.master.delay(call):
             await asyncio.sleep(delay)
 
@@ -202,17 +216,19 @@ class Server:
     def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
         """Raise Refusal (403) unless the request's credentials allow this agent to register.
 
-        The credentials must allow the agent's static reservations. If they were issued for one host, the agent must
-        have that host's name. `peer` is the address from which the agent connects.
+        `permit` tells what the credentials allow. They must allow the agent's static reservations. Credentials that
+        were issued for one host are valid only for an agent with that host's name. `peer` is the address from which the
+        agent connects.
         """
         permit.require("register_agents")
         permit.require("reserve_resources", collect_reserved_roles(agent.resources))
         if permit.login and permit.login.host:
-            # Check the name on record for this agent id too. Otherwise a host could take over another agent's tasks by
-            # sending that agent's id.
+            # If the master knows this agent id, also check the host name that it has stored for the id. Otherwise a
+            # host could take over another agent's tasks by sending that agent's id.
             known_agent = self.master.find_known_agent(agent.id.value) if agent.id else None
             if known_agent and peer == known_agent.ip and not ip_address(known_agent.ip).is_loopback:
-                # This is the same machine, which may have been renamed. So its old name is not checked.
+                # The agent connects from its old address, so it is the same machine. The machine may have been renamed,
+                # so its old name is not checked.
                 known_agent = None
 
             hostnames = [agent.hostname]
@@ -240,7 +256,7 @@ class Server:
     async def _listen(
         self, stream_id: str, stream: RecordStream, messages: AsyncIterable[agent_protocol.FromAgent]
     ) -> None:
-        """Handle the messages of a registered agent. An invalid one closes its connection."""
+        """Pass the messages of a registered agent to the core. An invalid message closes the connection."""
         try:
             async for message in messages:
                 self.guard()
@@ -280,7 +296,8 @@ class Server:
             case Abort(reason):
                 abort(reason)
             case Persist(changes):
-                # All later writes wait for this one. So the task is essential: if it fails, the master exits.
+                # All later writes wait for this write. So the master must exit if the task fails, which
+                # `start_essential` ensures.
                 start_essential(self._persist(changes))
 
     async def _probe(self, host: ProbeHost) -> None:

@@ -47,7 +47,7 @@ class MasterTimings:
 
 
 class State:
-    """The records of one master. Other modules change them, and nothing here makes decisions."""
+    """The records of one master. This class makes no decisions: the other modules of the master change the records."""
 
     def __init__(self, options: MasterOptions, clock: Clock, allocator: Allocator, emit: Emit) -> None:
         self.options = options
@@ -55,7 +55,7 @@ class State:
         self.allocator = allocator
         self.emit = emit
         self.changed: Callable[[Change], None] = _ignore_change
-        """Called with each change that operators may subscribe to."""
+        """A callback that announces a change, such as a new task, to the subscribers of the operator API."""
         self.registrar = Registrar(emit, clock)
 
         self.started = clock.now()
@@ -67,21 +67,26 @@ class State:
         self.completed: dict[str, Framework] = {}
         """The most recently removed frameworks."""
         self.histories: dict[str, deque[MasterTask]] = {}
-        """The completed tasks that agents have reported for frameworks that are not known yet, by framework id."""
+        """Completed tasks that agents have reported, by framework id. Only for frameworks that this master does not
+        know yet.
+        """
 
         self.agents: dict[str, RegisteredAgent] = {}
         self.agents_by_stream: dict[str, RegisteredAgent] = {}
         self.agents_by_pid: dict[str, RegisteredAgent] = {}
         """The registered agents by their PID, which is Mesos' name for the address of a process."""
         self.recovered: dict[str, RegisteredAgent] = {}
-        """Agents that an earlier master admitted, and that have not reregistered yet."""
+        """The agents that are in the registry from an earlier master, but have not registered with this master yet."""
         self.unreachable: dict[str, Unreachable] = {}
         self.gone: dict[str, float] = {}
         """The agents that will never come back under their id, with the time at which they were marked gone."""
 
         self.offers: dict[str, MasterOffer] = {}
         self.counters: Counter[str] = Counter()
-        """The numbers of events since the start, by the metric's name after `master/` in `/metrics/snapshot`."""
+        """How often each event has occurred since the start.
+
+        The key is the name in `/metrics/snapshot` without the prefix `master/`.
+        """
         self.timings = MasterTimings()
         self.inverse_offers: dict[tuple[str, str], PendingInverseOffer] = {}
         """The unanswered requests to leave an agent before its maintenance, by framework id and agent id."""
@@ -89,18 +94,18 @@ class State:
         self.quotas: dict[str, QuotaConfig] = {}
         """The quota of each role that has a guarantee or a limit."""
         self.weights: dict[str, float] = {}
-        """The weight of each role for which one was ever set."""
+        """The weights that were set for roles. Other roles have the default weight."""
         self.down: set[tuple[str, str]] = set()
-        """The machines that are down for maintenance, whose agents may not register (see `machine_key`)."""
+        """The machines that are down for maintenance, each as its `machine_key`. Their agents may not register."""
 
         self.arriving: list[Callable[[RegisteredAgent], None]] = []
-        """Callbacks for each agent that gets a new id.
+        """Callbacks that are called for each agent that gets a new id.
 
-        They run before the agent's record is written, so what they write to the registry is durable before the agent is
-        admitted.
+        They run before the agent's record is written to the registry. So any record that a callback writes is durable
+        before the agent's registration is complete.
         """
         self.admitted: list[Callable[[RegisteredAgent], None]] = []
-        """Callbacks for each agent that has registered, called after the allocator has got the agent."""
+        """Callbacks that are called when an agent's registration is complete and the allocator knows the agent."""
 
         self._next_numbers = {"framework": 0, "agent": 0, "offer": 0}
 
@@ -109,14 +114,14 @@ class State:
         return Permit(self.options.acls, framework.principal)
 
     def new_framework_id(self) -> str:
-        """Return an unused framework id. Schedulers may choose ids of the same form, so taken ones are skipped."""
+        """Return an unused framework id. Schedulers may choose ids of the same form, so ids in use are skipped."""
         while True:
             framework_id = f"{self.options.info.id}-{self._take_next_number('framework'):04d}"
             if framework_id not in self.frameworks and framework_id not in self.completed:
                 return framework_id
 
     def new_agent_id(self) -> str:
-        """Return an unused agent id. Agents may bring their own ids, so known ones are skipped."""
+        """Return an unused agent id. An agent may arrive with an id of the same form, so known ids are skipped."""
         while True:
             agent_id = f"{self.options.info.id}-S{self._take_next_number('agent')}"
             collections = (self.agents, self.recovered, self.unreachable, self.gone)
@@ -161,9 +166,9 @@ class State:
         reason: TaskStatus.Reason,
         message: str,
     ) -> TaskStatus:
-        """Create a task status that comes from the master instead of an agent, and so needs no acknowledgement.
+        """Create a task status that originates in the master. Unlike an agent's status, it needs no acknowledgement.
 
-        If the framework does not support `state`, the status has TASK_LOST instead.
+        If the framework does not understand `state`, the status has TASK_LOST instead.
         """
         return TaskStatus(
             task_id=TaskID(task_id),

@@ -1,9 +1,11 @@
 """Keeps the Mesos master's records of tasks and executors, and relays messages between agents and schedulers.
 
-An agent repeats each status update of a task until the scheduler has acknowledged it. The master forwards the update
-and the acknowledgement, and records the task's state on the way. A task's `told` is the status that was last forwarded.
-A task's resources are freed as soon as the task ends, but it moves to its framework's completed tasks only when the
-scheduler has acknowledged the end.
+An agent repeats each status update of a task until the scheduler has acknowledged the update. The master forwards both
+the update and the acknowledgement, and records the task's state on the way. `MasterTask.told` is the status that the
+scheduler was last told about.
+
+A task's resources are freed as soon as the task ends. But the task moves to its framework's completed tasks only when
+the scheduler has acknowledged the final status.
 """
 
 from __future__ import annotations
@@ -27,7 +29,10 @@ class MasterTasks:
     # Records.
 
     def add(self, framework: Framework, agent: RegisteredAgent, task: MasterTask) -> None:
-        """Add a task that the agent has or is about to get. The allocator must already count its resources as used."""
+        """Add a task that the agent has or is about to get.
+
+        The caller must already have told the allocator that the task's resources are in use.
+        """
         framework.tasks[task.id] = task
         agent.tasks[framework.id, task.id] = task
         if not task.ended:
@@ -40,14 +45,16 @@ class MasterTasks:
         agent.hold(framework, executor.resources)
 
     def _free_resources(self, task: MasterTask, *, recover: bool) -> None:
-        """Stop counting a task's resources as used and, with `recover`, return them to the allocator."""
+        """Stop counting a task's resources as used. If `recover` is true, also give them back to the allocator."""
         framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
         agent.release(framework, task.resources)
         if recover:
             self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
 
     def forget(self, task: MasterTask) -> None:
-        """Move a task to its framework's completed tasks. Call this once it has ended and its scheduler knows that."""
+        """Move a task to its framework's completed tasks. Call this once the scheduler knows that the task has
+        ended.
+        """
         agent = self._state.agents[task.agent_id]
         agent.tasks.pop((task.framework_id, task.id), None)
         agent.killed.discard((task.framework_id, task.id))
@@ -56,7 +63,8 @@ class MasterTasks:
     def remove_executor(self, executor: MasterExecutor, *, recover: bool = True) -> None:
         """Forget an executor and free its resources.
 
-        Pass `recover=False` if its agent is no longer in the allocator, which then cannot take the resources back.
+        `recover` gives the resources back to the allocator. Pass False if the executor's agent has already been removed
+        from the allocator.
         """
         framework, agent = self._state.frameworks[executor.framework_id], self._state.agents[executor.agent_id]
         framework.executors.pop((agent.id, executor.id), None)
@@ -75,7 +83,8 @@ class MasterTasks:
             return
 
         uuid = message.status.uuid
-        # The agent repeated the update before the acknowledgement reached it, so only acknowledge it again.
+        # The scheduler has already acknowledged this update, but the acknowledgement has not reached the agent. So only
+        # repeat the acknowledgement.
         if uuid is not None and uuid in agent.acknowledged:
             self._forward_acknowledgement(framework, agent, message.status.task_id, uuid)
             return
@@ -90,9 +99,11 @@ class MasterTasks:
     def record(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
         """Record a task's status, and free its resources if it has just ended or become unreachable.
 
-        `status` is the one that was sent to the scheduler. `latest` is the task's newest status, which may be ahead of
-        it because an agent sends the next update only after an acknowledgement. Pass `recover=False` if the agent is no
-        longer in the allocator.
+        `status` was just sent to the scheduler. `latest` is the task's newest status on the agent. The two can differ,
+        because an agent holds back each update until the previous update is acknowledged.
+
+        `recover` gives the resources back to the allocator. Pass False if the task's agent has already been removed
+        from the allocator.
         """
         was_running = not task.ended
         previous_state = task.state
@@ -124,8 +135,9 @@ class MasterTasks:
 
     def forward_executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
         """Forward an executor's message to its scheduler."""
-        # This executor id is reserved: the master uses it to tell schedulers about changed host names and zones of
-        # agents. If an agent could use it, the agent could announce a host name that its credentials do not allow.
+        # This executor id is reserved: the master sends messages under it to tell schedulers that an agent's host name
+        # or zone has changed. Drop an agent's message with this id. Otherwise the agent could announce a host name that
+        # its credentials do not allow.
         if message.executor_id == agent_news.EXECUTOR_ID:
             return
 
@@ -140,7 +152,8 @@ class MasterTasks:
     def acknowledge(self, framework: Framework, call: Call.Acknowledge) -> None:
         """Forward a scheduler's acknowledgement of a status update to the agent.
 
-        The master also remembers it, so that a disconnected agent gets it when it repeats the update.
+        A disconnected agent misses the acknowledgement, and repeats the update later. So the master remembers the
+        acknowledgement, and can then send it again.
         """
         agent = self._state.agents.get(call.agent_id.value)
         self._count("status_update_acknowledgement", is_valid=agent is not None)
@@ -191,10 +204,10 @@ class MasterTasks:
 
 
 def _adjust_for_draining(status: TaskStatus, framework: Framework, agent: RegisteredAgent) -> TaskStatus:
-    """Return the status to send to the scheduler, which differs from the agent's if the agent is being drained.
+    """Return the status to send to the scheduler. It is changed only if the agent is being drained of its tasks.
 
-    A kill then gets the reason REASON_AGENT_DRAINING. If the agent will be marked gone, TASK_KILLED also becomes
-    TASK_GONE_BY_OPERATOR for frameworks that understand that state.
+    TASK_KILLING and TASK_KILLED then get the reason REASON_AGENT_DRAINING. If the agent will be marked gone after the
+    drain, TASK_KILLED also becomes TASK_GONE_BY_OPERATOR for frameworks that understand that state.
     """
     if agent.drain is None or status.state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED):
         return status

@@ -32,10 +32,10 @@ class Weights:
         return tuple(WeightInfo(role=role, weight=weight) for role, weight in self._state.weights.items())
 
     def update(self, infos: Iterable[WeightInfo]) -> RegistryChange:
-        """Return the change that sets the weights of these roles, for the caller to commit.
+        """Return the change that sets the weights of these roles. Nothing happens until the caller commits the change.
 
-        If a framework has one of the roles, the change also rescinds all offers, so that the resources are shared anew.
-        Raises Refusal (400) for an invalid role or weight.
+        If any framework uses one of these roles, the change also rescinds all offers, so that the resources are shared
+        anew. Raises Refusal (400) for an invalid role or weight.
         """
         new_weights: dict[str, float] = {}
         for info in infos:
@@ -51,8 +51,8 @@ class Weights:
                 raise Refusal(400, f"{_ERROR_PREFIX} for role '{role}': {problem}")
             new_weights[role] = info.weight
 
-        # The next leader ignores `--weights` once the registry has any weight. So the first change also stores the
-        # weights from that flag.
+        # The next leading master ignores the flag `--weights` once the registry has any weight. So the first change
+        # also stores the flag's weights, which would otherwise be lost.
         weights_to_store = self._unstored_weights | new_weights
 
         def take_effect() -> None:
@@ -67,9 +67,10 @@ class Weights:
         return RegistryChange(tuple(records), take_effect)
 
     def recover(self) -> None:
-        """Read the weights from the registry, or from the flag `--weights` if the registry has none.
+        """Load the weights from the registry, or from the flag `--weights` if the registry has none.
 
-        `Master.recover` then passes them to the allocator.
+        This is called when the master becomes the leader. The caller, `Master.recover`, then passes the weights to the
+        allocator.
         """
         recovered = self._state.registrar.read_recovered(WEIGHTS)
         self._state.weights = {role: info.weight for role, info in recovered.items()}
