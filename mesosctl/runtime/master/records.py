@@ -194,7 +194,7 @@ class Framework:
         return (self.info.role or "*",)
 
     def can(self, capability: Capability) -> bool:
-        return any(own.type is capability for own in self.info.capabilities)
+        return any(declared.type is capability for declared in self.info.capabilities)
 
     @property
     def form(self) -> Form:

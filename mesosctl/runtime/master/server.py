@@ -300,11 +300,11 @@ class Server:
                 # `start_essential` ensures.
                 start_essential(self._persist(changes))
 
-    async def _probe(self, host: ProbeHost) -> None:
+    async def _probe(self, probe: ProbeHost) -> None:
         """Test whether an agent's host is running, and report the result to the core."""
-        stream = self._agents.get(host.stream or "")
-        answer = await probe_host(host.ip, host.port, stream.transport if stream else None)
-        self.master.on_host_probed(host.agent_id, answer)
+        stream = self._agents.get(probe.stream or "")
+        answer = await probe_host(probe.ip, probe.port, stream.transport if stream else None)
+        self.master.on_host_probed(probe.agent_id, answer)
 
     async def _persist(self, changes: Changes) -> None:
         """Write a batch of changes to the registry, and tell the core. Exit if the write fails or times out."""

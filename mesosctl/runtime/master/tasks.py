@@ -187,10 +187,10 @@ class MasterTasks:
         if agent := self._state.agents.get(call.agent_id.value):
             self._state.send_to_agent(agent, agent_protocol.ShutdownExecutor(framework.framework_id, call.executor_id))
 
-    def _count(self, what: str, *, is_valid: bool) -> None:
+    def _count(self, message_kind: str, *, is_valid: bool) -> None:
         """Count a message for the metrics, under a name such as `valid_status_updates`."""
         validity = "valid" if is_valid else "invalid"
-        self._state.counters[f"{validity}_{what}s"] += 1
+        self._state.counters[f"{validity}_{message_kind}s"] += 1
 
     def count_end(self, framework: Framework, status: TaskStatus) -> None:
         """Count a task's final status in the metrics. This is also used for tasks that were never launched."""
