@@ -1,8 +1,10 @@
 """What the handlers of Marathon's REST API share: the server's state, and helpers for requests and responses.
 
-`Context` gives a handler access to Marathon's core, its storage and its event bus. The functions below it read a
-request's JSON body and query parameters, and build JSON responses. A response with thousands of entries contains a
-`Later`, a lazy list that is encoded in pieces so that it does not block the event loop.
+`Context` gives a handler access to Marathon's core, its storage and its event bus. The functions read a request's JSON
+body and query parameters, and build JSON responses.
+
+A handler passes a list with thousands of entries as a `Later`, which is a lazy list. Such a response is encoded in
+pieces, so that it does not block the event loop.
 """
 
 from __future__ import annotations
@@ -50,9 +52,9 @@ T = TypeVar("T")
 LIMITS_KEY = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
 _LARGE_BODY_BYTES = 2**14
-"""From this size of its body on, a request is processed in another thread.
+"""A request whose body has at least this size is processed in another thread.
 
-It is about a hundred apps, or 15 ms of validation.
+Such a body holds about a hundred apps, and validating them takes about 15 ms.
 """
 _MAX_DIGITS = 18
 _MAX_WARNINGS = 10
@@ -62,7 +64,7 @@ _decode = msgspec.json.Decoder().decode
 
 @dataclass
 class Context:
-    """The parts of a running Marathon server that the API's handlers use. There is one for the whole server."""
+    """The parts of a running Marathon server that the API's handlers use. All requests share one instance."""
 
     flags: MarathonFlags
     leadership: MarathonLeadership
@@ -77,7 +79,7 @@ class Context:
     core: Marathon | None = None
     """The object that holds all apps and decides what to run. It is None while another Marathon is the leader."""
     master: LeadingMaster | None = None
-    """The leading Mesos master. It is None while Marathon is not subscribed to one."""
+    """The leading Mesos master. It is None while Marathon is not subscribed to a master."""
     changes: asyncio.Lock = field(default_factory=asyncio.Lock)
     """The lock that is held while a change of apps, pods or groups is computed."""
     updates: int = 0
@@ -94,7 +96,7 @@ class Context:
 
     @cached_property
     def setup(self) -> Setup:
-        """The settings from Marathon's flags that reading and validating a definition depend on."""
+        """The settings that determine how a definition is parsed and validated. They come from Marathon's flags."""
         return options.make_validation_setup(self.flags)
 
     @property
@@ -111,7 +113,7 @@ class Context:
 async def read_json_body(request: web.Request) -> Any:
     """Return the decoded JSON in the request's body.
 
-    Raise ApiError if it is not valid JSON, and ValidationError if it has too many values.
+    Raise ApiError if the body is not valid JSON, and ValidationError if it contains more values than the limits allow.
     """
 
     def decode_within_limits(content: bytes) -> Any:
@@ -131,12 +133,12 @@ async def read_json_body(request: web.Request) -> Any:
 async def read_definition(request: web.Request, kind: Kind) -> Any:
     """Return the decoded JSON of the definition, or the list of definitions, in the request's body.
 
-    Unknown fields are ignored, as clients of Marathon expect. Their paths are stored in the request, so that the
-    response can warn of them.
+    `kind` says what is defined, such as "app" or "group". Unknown fields are ignored, as clients of Marathon expect.
+    The paths of those fields are stored in the request, so that the response can warn about them.
     """
     raw = await read_json_body(request)
     documents = raw if isinstance(raw, list) else [raw]
-    # This generator is lazy, so the search runs in the thread, and stops at the limit.
+    # The generator is lazy. The search for unknown fields runs only in the next line, and stops at `_MAX_WARNINGS`.
     unknown = (field.path for document in documents for field in find_unknown_fields(kind, document))
     request[UNKNOWN_FIELDS_KEY] = await run_in_thread_if_large(request, lambda: list(islice(unknown, _MAX_WARNINGS)))
     return raw
@@ -148,7 +150,7 @@ async def run_in_thread_if_large(request: web.Request, work: Callable[[], T]) ->
 
 
 def get_caller_name(request: web.Request) -> str | None:
-    """Return the name of the authenticated user, or None. The history of an app records it with each change."""
+    """Return the name of the authenticated user, or None. An app's history records this name with each change."""
     login = login_of(request)
     return login.name if login else None
 
@@ -183,17 +185,18 @@ async def make_response_in_pieces(request: web.Request, value: object, status: i
 
 
 async def make_shared_response(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
-    """Return a JSON response for the result of `view`, which contains lazy lists (`Later`).
+    """Call `view`, and return its result as a JSON response. The result may contain lazy lists (`Later`).
 
-    Other requests are served while it is encoded. Concurrent requests with the same path and query share one response,
-    so `view` may be called after a wait. It must therefore read all state itself: a list that was computed beforehand
-    would be out of date.
+    Other requests are served while the response is encoded. Concurrent requests with the same path and query share one
+    response, so the call of `view` may be delayed. `view` must therefore read Marathon's state itself. A list that the
+    handler had computed beforehand could be out of date by then.
     """
     parts = await context.shared.parts(request.path_qs, view, json_parts)
     return await _make_response_from_parts(request, parts, status=200)
 
 
 async def _make_response_from_parts(request: web.Request, parts: Parts, status: int) -> web.Response:
+    """Return a response whose body is `parts`, the consecutive chunks of the encoded JSON."""
     response = await long_response(
         request, [adapt_json_for_client(request, part) for part in parts], "application/json"
     )

@@ -1,8 +1,10 @@
 """The HTTP rules that apply to all endpoints of Marathon's REST API.
 
-Requests and responses are JSON (content negotiation), responses must not be cached, and web pages of other origins may
-only use the API if a flag allows them (CORS). `server.py` installs these rules as middlewares and as hooks that run
-before a response is sent.
+- Requests and responses are JSON.
+- Responses must not be cached.
+- Web pages of other origins may use the API only if a flag allows them (CORS).
+
+`server.py` installs these rules as middlewares, and as hooks that run before a response is sent.
 """
 
 from __future__ import annotations
@@ -33,8 +35,8 @@ _PREFLIGHT_MAX_AGE_SECONDS = "86400"
 async def require_json(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Refuse requests whose body is not JSON, or whose client does not accept JSON.
 
-    This applies to the versioned API and to `/logging`, but not to the event stream. It is not meant to stop requests
-    from pages of other sites, which are refused earlier (`mesosctl.runtime.http.browsers`).
+    This applies to `/v0`, `/v1`, `/v2` and `/logging`, but not to the event stream. It is no defence against cross-site
+    requests. `mesosctl.runtime.http.browsers` has already refused those.
     """
     if route_path(request).startswith((*_API_PREFIXES, LOGGING)) and route_path(request) != EVENTS:
         if request.body_exists and not _has_json_body(request):

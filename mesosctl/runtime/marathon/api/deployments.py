@@ -33,7 +33,11 @@ class DeploymentRoutes:
         ]
 
     async def list(self, request: web.Request) -> web.Response:
-        """Respond with all running deployments. `Later` is a lazy list, which is rendered while it is encoded."""
+        """Respond with all running deployments.
+
+        Concurrent requests share one response, which is built by calling `view`. `Later` is a lazy list: each
+        deployment is rendered only while the response is encoded.
+        """
 
         def view() -> object:
             marathon = self._context.marathon

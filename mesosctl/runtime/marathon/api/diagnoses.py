@@ -1,8 +1,12 @@
-"""The handler of `/v2/diagnoses` in Marathon's REST API, which reports each app's and pod's status and its cause.
+"""The handler of `/v2/diagnoses` in Marathon's REST API, which reports the status of each app and pod, and the cause.
 
 `?status=failing&status=waiting` and `?id=` filter the list. `?troubled=true` selects all statuses that indicate a
-problem, including statuses that an older client does not know yet. With it, the response also lists what can make no
-progress until somebody acts: "held" apps, which a command such as a restore keeps stopped, and blocked jobs.
+problem, so that an older client also gets the statuses that it does not know yet.
+
+With `?troubled=true`, the response has two more lists. Their entries stay stuck until an operator acts:
+
+- Held apps. A command such as a restore keeps their instances stopped.
+- Blocked jobs. Their schedule starts no new run, because the previous run is on an unreachable agent.
 """
 
 from __future__ import annotations

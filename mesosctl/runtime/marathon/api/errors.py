@@ -45,10 +45,10 @@ def make_unknown_group_error(id: str) -> ApiError:
 
 @web.middleware
 async def convert_errors_to_json(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Call the handler, and turn the exception that it may raise into a JSON error response.
+    """Call the handler. If it raises an exception, return a JSON error response.
 
-    An unexpected exception is logged, and gives status 500. An OPTIONS request for a path that has no handler for it is
-    answered with the allowed methods.
+    An unexpected exception is logged, and results in status 500. If a path has no OPTIONS handler, an OPTIONS request
+    is answered with the methods that the path allows.
     """
     try:
         return await handler(request)

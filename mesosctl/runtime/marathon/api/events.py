@@ -1,7 +1,7 @@
 """The handler of `/v2/events` in Marathon's REST API, which streams the event bus as server-sent events.
 
-`?event_type=`, which can be repeated, selects the kinds of events. `?plan-format=light` leaves the full definitions of
-apps out of the deployment plans in events.
+`?event_type=`, which can be repeated, selects the kinds of events. An event about a deployment contains the
+deployment's plan, which includes the definitions of all apps. `?plan-format=light` leaves those definitions out.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ class Events:
     async def attach(self, request: web.Request) -> web.StreamResponse:
         """Stream events to the client until it disconnects or its subscription ends.
 
-        Events are redacted for users who are not admins. While there are no events, an empty line is sent every
-        `HEARTBEAT_SECONDS`.
+        For users who are not admins, sensitive values in the events are hidden. While there are no events, an empty
+        line is sent every `HEARTBEAT_SECONDS`.
         """
         accepted = request.headers.get(hdrs.ACCEPT, "")
         if MEDIA_TYPE not in accepted:
@@ -52,9 +52,10 @@ class Events:
 
         # `core` is None unless this Marathon is the leader.
         if not light and self._context.core:
-            # Encode all apps in advance, so that the first event with a full plan does not block the event loop.
+            # Encoding thousands of apps at once would block the event loop when the first plan is published. So encode
+            # them now, a few at a time.
             await self._bus.prepare(self._context.core.root)
-        # The bus calls `cut_off` if the client reads too slowly.
+        # If the client reads too slowly, the bus calls `disconnect`.
         subscription = self._bus.subscribe(kinds, light=light, cut_off=disconnect)
         remote = request.remote or ""
         non_admin = get_non_admin_login(request)

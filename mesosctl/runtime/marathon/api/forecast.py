@@ -1,8 +1,8 @@
 """Predicts, for a dry run, whether the new instances of a restarted app would find room on the agents.
 
-Marathon asks the Mesos master which resources are free right now, with the credentials of the client that requested the
-dry run. The results are only warnings: the real deployment depends on the offers that it gets, and by then other apps
-may have made room.
+Marathon asks the Mesos master which resources are free right now. It uses the credentials of the client that requested
+the dry run. The results are only warnings, because other apps may have freed resources by the time of the real
+deployment.
 
 A "spec" is the new definition of an app or a pod, and a `Finding` is one warning of the dry run.
 """
@@ -40,9 +40,10 @@ _Agent = Response.GetAgents.Agent
 
 
 async def forecast_lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
-    """Return a warning for each lack of room that restarting apps with these new definitions would run into.
+    """Return warnings about the apps whose new instances would not fit on the agents.
 
-    `login` is the value of the client's `Authorization` header. If the master cannot be asked, there are no warnings.
+    `restarted` has the new definitions of the apps that the deployment would restart. `authorization` is the value of
+    the client's `Authorization` header. If the master cannot be asked, there are no warnings.
     """
     if not (context.master and restarted):
         return []
@@ -70,7 +71,7 @@ async def _fetch_agents(master: LeadingMaster, authorization: str | None) -> Seq
 
 
 def _check_apps(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
-    """Yield the warnings for those of the restarted apps that have running instances."""
+    """Yield the warnings for the restarted apps. Apps without running instances are skipped."""
     usable = (agent for agent in agents if agent.active and not agent.deactivated)
     offers = {offer.agent.id: offer for offer in (_as_offer(agent, context) for agent in usable)}
 
@@ -83,7 +84,7 @@ def _check_apps(context: Context, agents: Sequence[_Agent], restarted: Sequence[
 
 
 def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
-    """Return the agent's unallocated resources in the form of an offer, so that offer matching can be used on them."""
+    """Return the agent's unallocated resources as an offer, so that Marathon's offer matching can be applied."""
     info, framework_id = agent.agent_info, context.archive.framework_id or ""
     assert info.id
     free = (
@@ -108,15 +109,18 @@ def _check_reservations(
 ) -> Iterator[Finding]:
     """Yield a warning for each instance of a resident app whose new definition does not fit on its agent.
 
-    A resident app has persistent volumes, so each instance must stay on the agent where it has its reservation.
+    A resident app has persistent volumes, so each instance must stay on the agent that holds its reservation. An
+    instance that needs more than its reservation has must get the rest from that agent's unreserved resources.
     """
-    free = {agent_id: offer.pool for agent_id, offer in offers.items()}  # the unreserved resources of each agent
+    # The unreserved resources of each agent, by the agent's id.
+    free = {agent_id: offer.pool for agent_id, offer in offers.items()}
     for instance in running:
         # An instance's `site` is the agent and the reservation that hold its volumes.
         if (site := instance.site) and (offer := offers.get(site.agent.id)):
-            idle = offer.reserved.get(site.reservation.id, ())  # reserved for the instance, but not in use
+            # Resources that are reserved for the instance, but that its task does not use.
+            idle = offer.reserved.get(site.reservation.id, ())
             fit = ReservationFit(instance, spec, idle, free[site.agent.id], context.setup.role, Random(0))
-            # What this instance would take is no longer free for the next one on the same agent.
+            # The next instance on the same agent can only use what this instance leaves.
             free[site.agent.id] = fit.free
             if fit.is_short:
                 obstacle = make_no_room_obstacle(site.agent.host, fit.shortages, fit.missing_ports)
@@ -126,18 +130,22 @@ def _check_reservations(
 def _check_room_beside_old_instances(
     context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
 ) -> Iterator[Finding]:
-    """Yield a warning if the new instances fit only after an old one has stopped, and none may stop first."""
+    """Yield a warning if the upgrade would be stuck for lack of room.
+
+    That happens if a new instance fits only after an old instance has stopped, but no old instance may stop first.
+    """
     minimum_serving, _ = compute_upgrade_limits(DesiredState(spec, spec.instances))
-    # Unless the definition explicitly sets an upgrade strategy, an old instance may also stop if another one serves.
+    # An old instance may stop first if more than the minimum are running. If the definition sets no upgrade strategy of
+    # its own, it is enough that one other instance keeps serving.
     may_stop_old_first = len(running) > minimum_serving or (len(running) > 1 and not has_explicit_strategy(spec))
     if may_stop_old_first:
         return
 
-    # For the app's placement constraints, the old instances count as present now, but not as remaining after the
-    # deployment.
+    # The old instances still run when the new ones are placed, so they count for constraints such as UNIQUE.
     placed = Placement(present=Counter(instance.agent for instance in running if instance.agent))
     room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
 
+    # This many new instances must run before the first old instance may stop.
     needed_before_first_stop = min(spec.instances, minimum_serving - len(running) + 1)
     if not room.suffices(needed_before_first_stop) and room.suffices(spec.instances, without=running):
         reason = (

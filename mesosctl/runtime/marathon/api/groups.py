@@ -1,10 +1,11 @@
 """The handlers of `/v2/groups` in Marathon's REST API, which read and change groups.
 
-A group contains apps, pods and other groups, so all of them form a tree below the root group `/`. A handler describes a
+A group contains apps, pods and other groups, so the groups form a tree below the root group `/`. A handler describes a
 change as an `Edit`, which `TreeAdmission` checks and carries out.
 
-When reading, the query parameter `embed` chooses what the JSON of a group includes. A long list is a `Later`, which is
-rendered while the response is encoded. `context.archive` has the stored versions of groups.
+In a GET request, the query parameter `embed` chooses what the JSON of a group includes. `context.archive` has the
+stored versions of groups. `Later` is a lazy list, whose entries are rendered only while the response is encoded. With
+`make_shared_response`, concurrent requests for the same URL share one response.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class Groups:
     def routes(self) -> list[web.RouteDef]:
         group_handlers = {"GET": self.show, "POST": self.create, "PUT": self.replace, "DELETE": self.delete}
         # Each pattern matches the rest of the path, and what it captures becomes the handler's arguments. An empty id
-        # is the root group. `first` is what the first capture is called in the route's name.
+        # is the root group. `first` names the id's placeholder in the name of a route, as in `/v2/groups/{group}`.
         return make_routes_below(
             PATH,
             [
@@ -75,7 +76,7 @@ class Groups:
     async def apps(self, request: web.Request, id: str) -> web.Response:
         """Respond with the apps of a group and of the groups below it.
 
-        If the group has a subgroup that is called `apps`, the path refers to that subgroup, which is shown instead.
+        If the group has a subgroup that is called `apps`, respond with that subgroup instead.
         """
         if find_group(self._context.marathon.root, f"{id}/apps") is not None:
             return await self.show(request, f"{id}/apps")
@@ -109,7 +110,8 @@ class Groups:
         admission = TreeAdmission(self._context, request)
         edit = Edit("group", self._resolve_group_id(raw, id), raw)
         if read_query_flag(request, "dryRun"):
-            amend_audit_entry(request, changes=False)  # A dry run is no change for the audit log.
+            # Keep the audit log from recording a dry run as a change.
+            amend_audit_entry(request, changes=False)
             planned = await admission.plan(edit)
             return make_json_response(request, {"steps": render_steps(planned.steps)})
 
@@ -126,7 +128,7 @@ class Groups:
     def _resolve_group_id(self, raw: dict[str, Any], base: str) -> str:
         """Return the id of the group to create or change.
 
-        `base` is the id in the URL. An id in the body takes precedence, and may be relative to `base`.
+        The `id` in the definition takes precedence over the id in the URL, and may be relative to `url_id`.
         """
         name = raw.get("id")
         if name is None:
@@ -167,8 +169,8 @@ class Groups:
     def _render_group(self, group: Group, group_embeds: Collection[str], app_embeds: Collection[str]) -> dict[str, Any]:
         """Return the JSON of a group.
 
-        `group_embeds` says whether its apps, pods and subgroups are included, and `app_embeds` which optional parts
-        each app has.
+        `group_embeds` says whether the group's apps, pods and subgroups are included. `app_embeds` lists the optional
+        parts to include in each app.
         """
         view: dict[str, Any] = {
             "id": group.id,

@@ -43,7 +43,10 @@ class HistoryRoutes:
             raise make_unknown_app_error(id)
 
         def iter_events() -> Iterator[tuple[float, int, str, HistoryEvent]]:
-            """Yield tuples that sort by time. `position` keeps the order of an app's events with the same time."""
+            """Yield the events as tuples that sort by time.
+
+            If two events of an app have the same time, `position` keeps them in their original order.
+            """
             for app_id in ids:
                 history = marathon.history.get_history(app_id)
                 for position, event in enumerate((*history.changes[-limit:], *history.incidents)):

@@ -1,9 +1,11 @@
 """The handlers of `/v2/ingress`, from which the ingress hosts learn which routes to serve.
 
-The ingress is an HAProxy that sends outside traffic to apps, as their labels request. A "route" is one published port
-of an app, with its host names and tasks. Marathon decides which app gets a host name or a port, so all ingress hosts
-agree, and they never see an app's definition. The response also lists the problems in the apps' labels. Each ingress
-host in turn posts what it really serves to `/v2/ingress/reports`.
+The ingress is an HAProxy that sends outside traffic to apps, as the apps' labels request. A "route" is one published
+port of an app, with its host names and tasks. If several apps ask for the same host name or port, Marathon decides
+which app gets it. So all ingress hosts agree, and they never need to see an app's definition.
+
+The response also lists the problems in the apps' labels. Each ingress host posts what it really serves to
+`/v2/ingress/reports`.
 """
 
 from __future__ import annotations
@@ -26,9 +28,9 @@ from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_
 from mesosctl.shared.marathon_model.ingress import pod_problems
 
 WAIT_SECONDS = 5.0
-"""The longest wait for a change.
+"""How long a polling request waits for the routes to change.
 
-It is shorter than the timeout of a Marathon that forwards the request to the leader.
+A Marathon that is not the leader forwards the request with a timeout, so this wait must be shorter.
 """
 _RECHECK_SECONDS = 0.5
 """How often the routes are recomputed without an event.
@@ -52,9 +54,11 @@ class IngressRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the routes and the problems of all apps, or with `?id=` of one app.
 
-        An ingress host polls with `?after=DIGEST`, the digest of the response that it already has. The handler then
-        waits up to `WAIT_SECONDS` for a change, and responds with only the digest if there is none. Such a request also
-        tells Marathon that the cluster has an ingress. Only admins and ingress hosts can poll in this way.
+        An ingress host polls with `?after=DIGEST`, where DIGEST comes from the last response that it received. The
+        handler then waits up to `WAIT_SECONDS` for a change. If nothing changes, the response contains only the digest.
+
+        A polling request also tells Marathon that the cluster has an ingress. For users other than admins and ingress
+        hosts, `after` is ignored.
         """
         login = get_non_admin_login(request)  # None for an admin
         after = request.query.get("after")
@@ -74,7 +78,8 @@ class IngressRoutes:
                 if began >= deadline:
                     return make_json_response(request, {"digest": after})
 
-                # A large cluster has many events, so pause in proportion to the time that building the response took.
+                # In a large cluster, events never stop and the document is slow to build. Pausing four times as long as
+                # the build took keeps this loop from using more than a fifth of the CPU.
                 pause = max(_MIN_PAUSE_SECONDS, 4 * (time.monotonic() - began))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS):
@@ -101,11 +106,15 @@ class IngressRoutes:
         return web.Response(status=204)
 
     def _build_routes_document(self, only: str | None = None) -> dict[str, Any]:
-        """Return the JSON with the routes and label problems of all apps and pods, or of the one with the id `only`.
+        """Return the JSON with the routes and label problems of all apps and pods, or only of `only_id`.
 
-        `revisions` identifies the version of each route, which the ingress hosts report back. `digest` is a hash of the
-        content. `blank` is true if Marathon has no state at all, in which case an ingress host keeps its old routes.
-        `attached` says whether an ingress is polling this Marathon.
+        Besides `routes` and `problems`, it has these keys:
+
+        - `revisions`: the version of each route. Ingress hosts report back which versions they serve.
+        - `blank`: whether Marathon has no state at all. It may have lost its state while the apps still run, so an
+          ingress host then keeps its old routes.
+        - `digest`: a hash of the keys above.
+        - `attached`: whether an ingress is polling this Marathon.
         """
         marathon = self._context.marathon
         table = marathon.routes
@@ -119,7 +128,8 @@ class IngressRoutes:
                 continue
             app_routes = table.apps[id]
             problems[id] = app_routes.problems
-            # Each route that the app's labels request gets its tasks, and loses the names that belong to other apps.
+            # `make_live_route` adds the app's tasks to a route that its labels request. It also drops the host names
+            # and the port if they belong to another app.
             for requested in app_routes.exposure.routes:
                 route, revision = table.make_live_route(app_routes, requested)
                 revisions[route_key(id, requested.index)] = revision

@@ -31,19 +31,17 @@ _SCHEDULE_PATH = "/schedules(0)"
 class JobAdmission:
     """Checks the changes of jobs that one HTTP request asks for.
 
-    A check raises ModelError, or returns the job as it may be stored. No method is asynchronous, and none stores
-    anything.
+    A check raises ModelError, or returns the job in the form in which the caller may store it. The checks store nothing
+    themselves. They are synchronous, so no other request can change a job between the check and the storing.
     """
 
     def __init__(self, context: Context, request: web.Request) -> None:
         self._context = context
         self._request = request
         self._dry_run_jobs: dict[str, JobSpec] = {}
-        """The jobs that a dry run would have stored so far, by id."""
+        """The jobs that earlier calls of `dry_run` would have stored, by id."""
         self._dry_run_job_count: int | None = None
-        """The total number of jobs that would exist after the dry run so far. It is None until the dry run adds a
-        job.
-        """
+        """How many jobs would exist after the calls of `dry_run` so far, or None if those have added no job."""
 
     def check_job(
         self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False
@@ -68,17 +66,18 @@ class JobAdmission:
         if old and keeps_schedule:
             job = replace(job, schedules=old.schedules)
 
-        # `make_job_app` describes the job's task as an app, which leaves out the schedule.
+        # `make_job_app` describes the job's task as an app. That description has no schedule, so this comparison
+        # ignores a changed schedule.
         if old is None or presence is Presence.NEW or make_job_app(old) != make_job_app(job):
-            # The task is only checked if it is new or has changed. So another user may change the schedule of a
-            # privileged task that an admin has defined.
+            # The task is checked only if it is new or has changed. So a user who is not an admin may still change the
+            # schedule of a privileged job that an admin has defined.
             self._check_task(old, job)
         if old and presence is Presence.NEW:
             raise RefusedEdit(409, Code.ID_TAKEN, f"Job '{job.id}' already exists")
         return self._check_limits(old, job)
 
     def check_job_with_schedule(self, job: JobSpec, schedule: JobSchedule) -> JobSpec:
-        """Return the job with `schedule` as its only schedule, if it then still fits within the limits."""
+        """Return the job with `schedule` as its only schedule. Raise ValidationError if the result exceeds a limit."""
         return self._check_limits(job, replace(job, schedules=(schedule,)))
 
     def rehearse(self, raw: dict[str, object], presence: Presence, review: ChangeReview) -> None:
@@ -102,12 +101,12 @@ class JobAdmission:
     def _find_current_job(self, id: str) -> JobSpec | None:
         """Return the job with this id, or None.
 
-        A job from earlier in the dry run takes precedence over the stored job.
+        A job from an earlier call of `dry_run` takes precedence over the stored job.
         """
         return self._dry_run_jobs.get(id) or self._context.marathon.jobs.get(id)
 
     def _check_task(self, old: JobSpec | None, job: JobSpec) -> None:
-        """Raise ModelError unless the caller may run the job's task, and its secrets are available."""
+        """Raise ModelError unless the caller may run the job's task, and the task's secrets are available."""
         require_unprivileged_job(self._request, old, job, self._context.task_users)
         if missing := list(self._context.marathon.secrets.violations(make_job_app(job))):
             raise ValidationError(*translate_app_violations(job, missing))
@@ -133,7 +132,8 @@ def read_schedule(raw: object) -> JobSchedule:
 def _normalize_schedule(written: JobSchedule, path: str) -> JobSchedule:
     """Return the schedule in the form in which it is stored.
 
-    Raise ValidationError, for the field `path`, if the schedule is invalid or would never start a run.
+    Raise ValidationError if the schedule is invalid or would never start a run. `path` is the schedule's place in the
+    definition, for the error message.
     """
     schedule = cron.normalize_schedule(written)
     if violations := list(cron.find_violations(schedule, time.time(), path)):

@@ -1,7 +1,8 @@
 """Converts jobs, their schedules and their runs to the form that the API returns, and to Prometheus metrics.
 
-A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of it. The
-responses follow the API of Metronome, the job scheduler of DC/OS, so that its clients can read them.
+A job is a task that runs to completion, on request or on a cron schedule, and a run is one execution of a job. The
+`JobRunner` holds all jobs and their runs. The responses follow the API of Metronome, the job scheduler of DC/OS, so
+that Metronome's clients can read them.
 """
 
 from __future__ import annotations
@@ -91,7 +92,8 @@ def render_run(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
 def list_log_sources(state: JobState) -> dict[TaskPlace, bool]:
     """Return where the logs of a job's tasks are, newest task first.
 
-    A `TaskPlace` has the ids and the host that locate a task's logs. Each maps to whether the task has ended.
+    Each key is a `TaskPlace`, with the ids and the host that locate a task's logs. The value says whether that task has
+    ended.
     """
     tasks = (task for run in (*state.active, *state.finished) for task in run.tasks)
     sources = {}
@@ -182,7 +184,7 @@ def _render_finished_run(run: Run) -> FinishedRun:
 
 
 def _format_time(seconds: float) -> str:
-    """Format a Unix time as Metronome does, with `+0000` instead of `Z`."""
+    """Format a Unix time in ISO 8601 as Metronome does, with `+0000` instead of `Z`."""
     return format_version(seconds).replace("Z", "+0000")
 
 

@@ -36,9 +36,10 @@ _SCHEDULED_JOBS_PATH = "/v0/scheduled-jobs"
 class Jobs:
     """The handlers for jobs, schedules and runs.
 
-    `JobAdmission` checks a change, and the `JobRunner` holds the jobs and starts their runs. A handler reads the
-    request's body before it looks up a job. There is then no `await` between the handler's checks and its change, so no
-    other request can come in between.
+    `JobAdmission` checks a change, and the `JobRunner` holds the jobs and starts their runs.
+
+    A handler must read the request's body before it looks up a job. That leaves no `await` between the lookup and the
+    change, so no other request can change the job meanwhile.
     """
 
     def __init__(self, context: Context) -> None:
@@ -171,14 +172,14 @@ class Jobs:
         return require_job(self._runner, request.match_info["job"])
 
     def _get_scheduled_job(self, request: web.Request) -> JobSpec:
-        """Return the job in the URL. Raise a 404 error unless it has the schedule that the URL names."""
+        """Return the job that the URL names. Raise a 404 error unless the job has the schedule that the URL names."""
         job, name = self._get_job(request), request.match_info["name"]
         if not job.schedules or job.schedules[0].id != name:
             raise ApiError(404, f"Job '{job.id}' has no schedule '{name}'")
         return job
 
     async def _save_job(self, request: web.Request, job: JobSpec, status: int) -> web.Response:
-        """Store a job that has been checked, and respond with it. With `?dryRun=true`, only respond."""
+        """Store a job that has been checked, and respond with it. With `?dryRun=true`, respond without storing it."""
         if read_query_flag(request, "dryRun"):
             return make_json_response(request, job_json(job))
 
@@ -210,7 +211,7 @@ def require_job(runner: JobRunner, id: str) -> JobSpec:
 
 
 def _require_run(request: web.Request, runs: Iterable[Run]) -> Run:
-    """Return the one of `runs` that the URL names. Raise a 404 error if there is none."""
+    """Find the run that the URL names among `runs`, and return it. Raise a 404 error if it is not there."""
     run = next((run for run in runs if run.id == request.match_info["name"]), None)
     if run is None:
         raise ApiError(404, f"Job '{request.match_info['job']}' has no active run '{request.match_info['name']}'")

@@ -1,9 +1,10 @@
 """The handlers of `/v2/logs` in Marathon's REST API, which read the stdout and stderr of tasks.
 
-`?id=` selects an app, a pod or a job. A "source" is one of its running or recently ended tasks. It is described by a
-`TaskPlace`, which has the ids and the host that locate the task's logs. `/v2/logs/sources` lists the sources, and
-`/v2/logs` reads a part of the output of one source. The files are in the task's sandbox directory on its agent, from
-where `sandboxes.py` fetches them.
+`?id=` selects an app, a pod or a job. Each of its running or recently ended tasks is a "source" of logs. A source is a
+`TaskPlace`, which has the ids and the host that locate the task's logs.
+
+`/v2/logs/sources` lists the sources, and `/v2/logs` reads a part of the output of one source. The files are in the
+task's sandbox directory on its agent, and `sandboxes.py` fetches them.
 """
 
 from __future__ import annotations
@@ -52,9 +53,11 @@ class Logs:
     async def read(self, request: web.Request) -> web.Response:
         """Respond with a part of one task's stdout or stderr, as `?file=` chooses.
 
-        The part starts at `?offset=`, or consists of the last `?tail=` lines, and has at most `?length=` bytes. With a
-        tail, `?executor=false` leaves out the lines that the Mesos executor wrote. A client follows the log by asking
-        again from the response's `nextOffset`.
+        The part starts at `?offset=`, or consists of the last `?tail=` lines. It has at most `?length=` bytes. A client
+        follows the log by asking again from the response's `nextOffset`.
+
+        The Mesos executor writes its own messages into the same files. Together with `?tail=`, `?executor=false` leaves
+        those lines out.
         """
         context = self._context
         file_name = request.query.get("file", FILES[0])
@@ -73,12 +76,13 @@ class Logs:
             raise ValidationError(Violation("/executor", "can be false only with tail"))
 
         source, ended = _select_source(context.marathon, request)
-        framework_id = context.archive.framework_id  # from Marathon's stored state; part of the sandbox's path
+        # The path of a sandbox contains the framework id.
+        framework_id = context.archive.framework_id
         if context.master is None or framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
         authorization = request.headers.get(hdrs.AUTHORIZATION)
 
-        # This project's master passes the request on to the agent. With Apache Mesos, the agent must be asked directly.
+        # mesosctl's master passes the request on to the agent. With Apache Mesos, Marathon must ask the agent itself.
         async with open_file(
             context.master, authorization, framework_id, source, file_name, asks_agent=context.flags.apache_mesos
         ) as file:
@@ -87,7 +91,7 @@ class Logs:
             if file is None:  # the task is still staging
                 offset, size, data = 0, 0, b""
             elif wants_tail:
-                # If the executor's lines will be removed, read further back, so that enough of the task's own remain.
+                # If the executor's lines will be removed, read further back, so that enough lines of the task remain.
                 lines_to_read = tail_lines if with_executor else max(tail_lines, SEARCHED_LINES)
                 size = file.size
                 data = await _read_tail(file, lines_to_read, length)
@@ -97,8 +101,8 @@ class Logs:
                 offset = min(offset, size)
                 data = await file.read(offset, min(offset + length, size))
 
-        # If the data end in the middle of a UTF-8 character, that character is left for the next request, unless
-        # nothing more can follow.
+        # The data may end in the middle of a UTF-8 character. Leave that character for the next request, unless this is
+        # the end of a finished task's file.
         is_final = ended and offset + len(data) == size
         text, decoded_bytes = codecs.utf_8_decode(data, "replace", is_final)
         if not with_executor:
@@ -122,9 +126,9 @@ def _read_id_parameter(request: web.Request) -> str:
 
 
 def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
-    """Return the tasks of an app, pod or job whose logs can be read. Each maps to whether it has ended.
+    """Return the tasks of an app, pod or job whose logs can be read. A value says whether its task has ended.
 
-    The current tasks come first, followed by the ended ones, newest first.
+    The current tasks come first. The ended tasks follow, newest first.
     """
     if app_id.startswith(_JOB_PREFIX):
         job = require_job(marathon.jobs, app_id.removeprefix(_JOB_PREFIX))
@@ -140,7 +144,7 @@ def _list_sources(marathon: Marathon, app_id: str) -> dict[TaskPlace, bool]:
     }
 
     def iter_ended_tasks() -> Iterator[TaskPlace]:
-        """Yield the tasks that ended last, those of recorded failures, and the last task of each crash loop."""
+        """Yield the most recently ended tasks, the tasks of recorded failures, and each crash loop's last task."""
         yield from history.ended
         yield from (event.task for event in history.incidents if event.task)
         yield from (series.task for series in map(marathon.crashes.get_series, instances) if series)
@@ -185,8 +189,8 @@ async def _read_tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
     step = _ESTIMATED_LINE_BYTES * lines
     data = b""
 
-    # Read backwards from the end, in growing steps, until there are enough lines. A newline in the last byte is not
-    # counted, because it begins no further line.
+    # Read backwards from the end, in growing steps, until there are enough lines. A newline at the very end of the file
+    # is not counted, because no line follows it.
     while lines and start > earliest and data.count(b"\n", 0, -1) < lines:
         end = start
         start = max(earliest, end - step)
