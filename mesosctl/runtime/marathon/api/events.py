@@ -41,7 +41,7 @@ class Events:
             raise ApiError(405, f"Accept {MEDIA_TYPE} to attach to the event stream")
 
         kinds = frozenset(request.query.getall("event_type", []))
-        light = "light" in request.query.getall("plan-format", [])
+        wants_light_plans = "light" in request.query.getall("plan-format", [])
         response = web.StreamResponse(
             headers={hdrs.CONTENT_TYPE: f"{MEDIA_TYPE};charset=utf-8", hdrs.CACHE_CONTROL: "no-cache"}
         )
@@ -51,14 +51,14 @@ class Events:
                 request.transport.abort()
 
         # `core` is None unless this Marathon is the leader.
-        if not light and self._context.core:
+        if not wants_light_plans and self._context.core:
             # Encoding thousands of apps at once would block the event loop when the first plan is published. So encode
             # them now, a few at a time.
             await self._bus.prepare(self._context.core.root)
         # If the client reads too slowly, the bus calls `disconnect`.
-        subscription = self._bus.subscribe(kinds, light=light, cut_off=disconnect)
+        subscription = self._bus.subscribe(kinds, light=wants_light_plans, cut_off=disconnect)
         remote = request.remote or ""
-        non_admin = get_non_admin_login(request)
+        non_admin_login = get_non_admin_login(request)
 
         try:
             await response.prepare(request)
@@ -75,8 +75,8 @@ class Events:
                     if event is None:
                         break
                     kind, data = event
-                    if non_admin:
-                        data = await redact_json(data, non_admin)
+                    if non_admin_login:
+                        data = await redact_json(data, non_admin_login)
                     data = adapt_json_for_client(request, data)
                     await response.write(b"event: %b\r\ndata: %b\r\n\r\n" % (kind.encode(), data))
         finally:

@@ -39,7 +39,9 @@ _TIMEOUT = aiohttp.ClientTimeout(total=3)
 _Agent = Response.GetAgents.Agent
 
 
-async def forecast_lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
+async def forecast_lack_of_room(
+    context: Context, authorization: str | None, restarted: Sequence[RunSpec]
+) -> list[Finding]:
     """Return warnings about the apps whose new instances would not fit on the agents.
 
     `restarted` has the new definitions of the apps that the deployment would restart. `authorization` is the value of
@@ -47,7 +49,7 @@ async def forecast_lack_of_room(context: Context, login: str | None, restarted: 
     """
     if not (context.master and restarted):
         return []
-    agents = await _fetch_agents(context.master, login)
+    agents = await _fetch_agents(context.master, authorization)
     if not agents:
         return []
     return await asyncio.to_thread(lambda: list(_check_apps(context, agents, restarted)))
@@ -113,15 +115,17 @@ def _check_reservations(
     instance that needs more than its reservation has must get the rest from that agent's unreserved resources.
     """
     # The unreserved resources of each agent, by the agent's id.
-    free = {agent_id: offer.pool for agent_id, offer in offers.items()}
+    unreserved = {agent_id: offer.pool for agent_id, offer in offers.items()}
     for instance in running:
         # An instance's `site` is the agent and the reservation that hold its volumes.
         if (site := instance.site) and (offer := offers.get(site.agent.id)):
             # Resources that are reserved for the instance, but that its task does not use.
-            idle = offer.reserved.get(site.reservation.id, ())
-            fit = ReservationFit(instance, spec, idle, free[site.agent.id], context.setup.role, Random(0))
+            unused_reservation = offer.reserved.get(site.reservation.id, ())
+            fit = ReservationFit(
+                instance, spec, unused_reservation, unreserved[site.agent.id], context.setup.role, Random(0)
+            )
             # The next instance on the same agent can only use what this instance leaves.
-            free[site.agent.id] = fit.free
+            unreserved[site.agent.id] = fit.free
             if fit.is_short:
                 obstacle = make_no_room_obstacle(site.agent.host, fit.shortages, fit.missing_ports)
                 yield Finding(Code.NO_ROOM, spec.id, "/", obstacle.message, obstacle.fix)

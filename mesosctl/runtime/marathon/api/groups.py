@@ -125,17 +125,17 @@ class Groups:
         deployment, _ = await TreeAdmission(self._context, request).deploy(Edit("removal", id))
         return make_deployment_response(request, deployment)
 
-    def _resolve_group_id(self, raw: dict[str, Any], base: str) -> str:
+    def _resolve_group_id(self, definition: dict[str, Any], url_id: str) -> str:
         """Return the id of the group to create or change.
 
         The `id` in the definition takes precedence over the id in the URL, and may be relative to `url_id`.
         """
-        name = raw.get("id")
-        if name is None:
-            return base
-        if not isinstance(name, str):
+        body_id = definition.get("id")
+        if body_id is None:
+            return url_id
+        if not isinstance(body_id, str):
             raise InvalidJson(Violation("/id", "error.expected.jsstring"))
-        return make_absolute(name, base)
+        return make_absolute(body_id, url_id)
 
     def _get_group_version(self, id: str, version: str) -> Group:
         group = self._context.archive.group_at(id, version)
@@ -172,7 +172,7 @@ class Groups:
         `group_embeds` says whether the group's apps, pods and subgroups are included. `app_embeds` lists the optional
         parts to include in each app.
         """
-        view: dict[str, Any] = {
+        rendered: dict[str, Any] = {
             "id": group.id,
             "dependencies": list(group.dependencies),
             "version": group.version or _INITIAL_VERSION,
@@ -180,11 +180,11 @@ class Groups:
 
         if "group.apps" in group_embeds or app_embeds:
             sorted_apps = [app for _, app in sorted(group.apps.items())]
-            view["apps"] = Later(lambda app: render_app(self._context, app, app_embeds), sorted_apps)
+            rendered["apps"] = Later(lambda app: render_app(self._context, app, app_embeds), sorted_apps)
         if "group.pods" in group_embeds:
-            view["pods"] = Later(self._render_pod, [pod for _, pod in sorted(group.pods.items())])
+            rendered["pods"] = Later(self._render_pod, [pod for _, pod in sorted(group.pods.items())])
         if "group.groups" in group_embeds:
-            view["groups"] = [
+            rendered["groups"] = [
                 self._render_group(subgroup, group_embeds, app_embeds) for _, subgroup in sorted(group.groups.items())
             ]
-        return view
+        return rendered

@@ -105,7 +105,7 @@ class IngressRoutes:
         self._context.marathon.serving.receive(report)
         return web.Response(status=204)
 
-    def _build_routes_document(self, only: str | None = None) -> dict[str, Any]:
+    def _build_routes_document(self, only_id: str | None = None) -> dict[str, Any]:
         """Return the JSON with the routes and label problems of all apps and pods, or only of `only_id`.
 
         Besides `routes` and `problems`, it has these keys:
@@ -121,7 +121,7 @@ class IngressRoutes:
 
         routes, revisions, problems = [], {}, {}
         for id, spec in sorted(marathon.specs.items()):
-            if only not in (None, id):
+            if only_id not in (None, id):
                 continue
             if isinstance(spec, Pod):
                 problems[id] = pod_problems(spec)

@@ -129,13 +129,13 @@ def read_schedule(raw: object) -> JobSchedule:
     return _normalize_schedule(admit_schedule(raw), path="")
 
 
-def _normalize_schedule(written: JobSchedule, path: str) -> JobSchedule:
+def _normalize_schedule(declared: JobSchedule, path: str) -> JobSchedule:
     """Return the schedule in the form in which it is stored.
 
     Raise ValidationError if the schedule is invalid or would never start a run. `path` is the schedule's place in the
     definition, for the error message.
     """
-    schedule = cron.normalize_schedule(written)
+    schedule = cron.normalize_schedule(declared)
     if violations := list(cron.find_violations(schedule, time.time(), path)):
         raise ValidationError(*violations)
     return schedule
