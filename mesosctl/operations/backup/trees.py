@@ -1,16 +1,18 @@
-"""Interprets the data that Mesos and Marathon keep in ZooKeeper, and prepares a backup's copy of them for a restore.
+"""Interprets the data that Mesos and Marathon keep in ZooKeeper, and prepares the data from a backup for a restore.
 
-A `Data` holds these trees of nodes. In this module, `backup` is the one from the backup file, and `present` is what
-the cluster has now.
+A `Data` holds ZooKeeper's trees of nodes: the masters' tree, Marathon's tree, and the "other" trees, which belong to
+other programs. In this module, `backup` is the `Data` from the backup file, and `present` is the cluster's current
+`Data`.
 
-The bundled runtime, mesosctl's own Mesos and Marathon, keeps each value in its own node, `registry/SHARD/KEY`, with
-keys such as `app:/web` or `quotas/dev` (see `registry_zookeeper`, `marathon.store.records` and `master.registrar` in
-`mesosctl.runtime`). Apache's Marathon keeps apps at `state/app/BUCKET/ID`, and an Apache master stores nothing here.
+mesosctl ships its own, "bundled" Mesos and Marathon. They keep each value in its own node, `registry/SHARD/KEY`, with
+keys such as `app:/web` or `quotas/dev`. See `registry_zookeeper`, `marathon.store.records` and `master.registrar` in
+`mesosctl.runtime`. The original Marathon ("Apache's") keeps apps at `state/app/BUCKET/ID`, and an Apache Mesos master
+stores no state in ZooKeeper.
 
-A restore must adapt the backup to the agents that the cluster has now, which the master knows by their ids. Instances
-on those agents keep running. Instances on other agents are left out, and Marathon starts new ones. But an instance
-with volumes is kept as long as the volumes may exist, even if its agent's id has changed, because Marathon releases
-any volume that belongs to no instance.
+A restore must adapt the backup's app instances to the agents that the cluster has now. An instance whose agent id is
+still known keeps running. The remaining instances are left out, and Marathon starts replacements. But an instance with
+persistent volumes is kept as long as its volumes may exist, even if its agent's id has changed. Otherwise Marathon
+would release the volumes, because they would belong to no instance.
 """
 
 from __future__ import annotations
@@ -30,40 +32,41 @@ from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.backup.znodes import INTERNAL_ROOT, ZooKeeper
 
 REGISTRY = "/registry"
-"""The node that the programs of the bundled runtime read first.
+"""The node that the bundled master and Marathon each read first.
 
-They refuse to start if it contains anything but a number (see `mesosctl.runtime.stored_data`).
+They refuse to start if this node contains anything but a number (see `mesosctl.runtime.stored_data`).
 """
 UNFINISHED_MARK = b"0 run `mesosctl restore` again, it was interrupted "
-"""The content of the REGISTRY node during a restore, which keeps the programs from starting.
+"""The content of the REGISTRY node during a restore. It is not a number, so the master and Marathon cannot start.
 
-It is followed by a JSON list with the names of the other trees that are being written.
+The mark is followed by a JSON list with the names of the other programs' trees that are being written.
 """
 
 # The keys, and prefixes of keys, of Marathon's values.
 FRAMEWORK = "framework"
 HANDOVER = "handover"
-"""A backup or restore that Marathon's next leader must carry out first. It is never restored."""
+"""A request for a backup or restore that Marathon's next leader must carry out first. This key is never restored."""
 INSTANCE = "instance:"
 SECRET = "secret:"
 SUBSCRIBERS = "subscribers"
 JOB = "job:"
 JOB_STATE = "job-state:"
 JOBS_CURRENT = "jobs-current"
-"""This key is never restored. Without it, Marathon starts no job run that was planned before the restore.
+"""The key that marks the planned job runs as valid.
 
-Such a run may have happened already.
+This key is never restored, so that Marathon starts no run that was planned before the backup was made. Such a run may
+already have happened since then.
 """
 
 # The prefixes of the keys of the masters' values.
 AGENT = "agents/"
 RESTRICTION = "restrictions/"
-"""Agents that are deactivated or being drained."""
+"""The prefix for agents that are deactivated or being drained."""
 GONE = "gone/"
-"""Agents that an operator has marked as gone for good."""
+"""The prefix for agents that an operator has marked as gone for good."""
 MACHINE = "machines/"
 SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenance of"}
-"""The key prefixes of the settings that operators make in the masters, with the words that describe them."""
+"""The key prefixes of the settings that operators make in the masters, each with its description for messages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +88,7 @@ class OnAgents:
     """Ids of the frameworks that have tasks or volumes."""
     volumes: frozenset[str] = frozenset()
     tasks: frozenset[str] = frozenset()
-    """Ids of the running tasks. They are collected only if the masters keep no list of their agents in ZooKeeper."""
+    """Ids of the running tasks. They are collected only for masters that do not list their agents in ZooKeeper."""
     asked: frozenset[str] = frozenset()
     """The host names of the agents that have listed all their volumes."""
     unasked: frozenset[str] = frozenset()
@@ -93,6 +96,7 @@ class OnAgents:
 
 
 NOT_ASKED = OnAgents()
+"""The `OnAgents` for callers that have not asked any agent."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,11 +140,12 @@ def read_all(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
 
 
 def list_app_versions(data: Data) -> dict[str, str]:
-    """Return the ids of Marathon's apps and pods, each with a text that changes whenever its definition does."""
+    """Return a version text for each app and pod, by id. The text changes whenever the definition changes."""
     by_id = {}
     for key, node in _iter_values(data.marathon):
         kind, _, id = key.partition(":")
-        # `app:ID` holds an app's current version, and `app:ID@VERSION` the definition of each version. Pods are alike.
+        # `app:ID` holds an app's current version, and `app:ID@VERSION` holds the definition of each version. Pods use
+        # `pod:` in the same way.
         if kind in ("app", "pod") and "@" not in id:
             by_id[id] = node.data.decode(errors="replace")
 
@@ -185,7 +190,7 @@ def list_active_runs(data: Data) -> set[tuple[str, str]]:
 
 
 def _list_job_versions(data: Data) -> dict[str, str]:
-    """Return a checksum of each job's definition, by `job ID`."""
+    """Return a checksum of each job's definition. The keys of the result have the form "job ID"."""
     values = _iter_values(data.marathon)
     return {f"job {key.removeprefix(JOB)}": str(zlib.crc32(node.data)) for key, node in values if key.startswith(JOB)}
 
@@ -216,7 +221,9 @@ def list_agent_ids(data: Data) -> set[str]:
 
 
 def find_interrupted_restore(data: Data) -> list[str] | None:
-    """Return the names of the other trees that an interrupted restore was writing, or None if none was interrupted."""
+    """Return None unless a restore was interrupted. Otherwise return the names of the other trees that it was
+    writing.
+    """
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
         if content.startswith(UNFINISHED_MARK):
@@ -228,7 +235,8 @@ def find_interrupted_restore(data: Data) -> list[str] | None:
 def find_losses(present: Data, backup: Data) -> Lost:
     """Return what the cluster has now, and would lose if the backup were restored.
 
-    A secret counts only if the backup has another value for it, because a restore keeps the other secrets.
+    A restore keeps the secrets that the backup lacks. So a secret is lost only if the backup has a different value for
+    it.
     """
     backup_apps = list_app_versions(backup) | _list_job_versions(backup)
     backup_settings = list_master_settings(backup)
@@ -251,12 +259,14 @@ def list_other_trees(data: Data) -> list[str]:
 
 
 def find_missing_trees(backup: Data, present: Data) -> list[str]:
-    """Return the other programs' trees that only the backup has. A restore does not touch any existing ones."""
+    """Return the other programs' trees that only the backup has. A restore adds these, and never changes an existing
+    tree.
+    """
     return [name for name in list_other_trees(backup) if name not in (*list_other_trees(present), *present.foreign)]
 
 
 def iter_instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
-    """Yield the node's path, the id and the record of each instance of the bundled Marathon.
+    """Yield a tuple for each instance of the bundled Marathon: the path of its node, its id, and its record.
 
     The field `app` of a record is a pair of the app's id and version.
     """
@@ -295,8 +305,9 @@ def list_abandoned_frameworks(data: Data) -> list[str]:
 def choose_framework_id(backup: Data, present: Data, on_agents: OnAgents) -> str:
     """Return the framework id that Marathon will have after the restore.
 
-    It is the backup's id if that still has tasks or volumes on the agents, because no other id could take them over.
-    Otherwise a Marathon that has instances keeps its present id, so that it can stop their tasks.
+    If the agents still have tasks or volumes under the backup's id, that id is used, because no other id could take
+    them over. Otherwise, if Marathon has instances now, it keeps its present id, so that it can stop their tasks. In
+    all other cases the backup's id is used.
     """
     has_instances = any(key.startswith(INSTANCE) for key, _ in _iter_values(present.marathon))
     if has_instances and find_framework_id(backup) not in on_agents.frameworks:
@@ -305,7 +316,7 @@ def choose_framework_id(backup: Data, present: Data, on_agents: OnAgents) -> str
 
 
 def find_damage(data: Data) -> str:
-    """Return why a master or Marathon could not start with these data, or "" if they are intact."""
+    """Return why a master or Marathon could not start with `data`, or "" if nothing is wrong."""
     for name, nodes in (("the masters'", data.mesos), ("Marathon's", data.marathon)):
         registry_content = nodes.get(REGISTRY, Znode()).data.strip()
         if registry_content and not registry_content.isdigit():
@@ -328,7 +339,7 @@ def find_damage(data: Data) -> str:
 
 
 def find_apps_without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Return the backup's apps that have an instance whose volumes no agent of the cluster has."""
+    """Return the ids of the backup's apps in which some instance's volumes no longer exist on any agent."""
     agent_ids = list_agent_ids(present)
     with_volumes = (instance for _, _, instance in iter_instances(backup) if instance.get("reservation"))
     return sorted(
@@ -337,14 +348,14 @@ def find_apps_without_volumes(backup: Data, present: Data, on_agents: OnAgents =
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
-    """Replace the masters' state with that of a backup, and add the backup's other trees that `others` lists.
+    """Replace the masters' state with the state from a backup, and add the other programs' trees named in `others`.
 
-    The masters and Marathons must be stopped. No Marathon can start until `write_marathon` has finished.
+    The masters and Marathons must be stopped. Afterwards, no Marathon can start until `write_marathon` has finished.
     """
     mark = UNFINISHED_MARK + json.dumps(others).encode()
     nodes = build_master_nodes(backup, read_all(zookeeper, cluster))
 
-    # The marks keep the programs from starting on half-written data, if this is interrupted.
+    # If the restore is interrupted, these marks keep Marathon and the masters from starting on half-written data.
     zookeeper.put(cluster.marathon.zk_path + REGISTRY, mark)
     if nodes:
         zookeeper.put(cluster.mesos.zk_path + REGISTRY, mark)
@@ -355,15 +366,15 @@ def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: 
 
 
 def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
-    """Replace Marathon's state with that of a backup, and return the apps whose volumes are missing.
+    """Replace Marathon's state with the state from a backup, and return the apps whose volumes are missing.
 
-    Call this once the agents have registered, so that their instances are kept.
+    Call this only after the agents have registered with the masters. Otherwise their instances would be left out.
     """
     present = read_all(zookeeper, cluster)
     nodes = build_marathon_nodes(backup, present, on_agents)
     for path, node in nodes.items():
         if _parse_key(path) == FRAMEWORK:
-            # The framework id is written first, so that a rerun after an interruption keeps it.
+            # Write the framework id first. If the restore is interrupted, the next attempt then chooses the same id.
             zookeeper.put(cluster.marathon.zk_path + path, node.data)
     zookeeper.write(cluster.marathon.zk_path, nodes, last=REGISTRY)
     return find_apps_without_volumes(backup, present, on_agents)
@@ -372,8 +383,8 @@ def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agen
 def build_master_nodes(backup: Data, present: Data) -> Nodes:
     """Return the masters' nodes to restore: the backup's registry, but with the agents as they are now.
 
-    The backup's agents are not restored, because masters wait for every agent in their registry. Also, a drain or a
-    maintenance that has ended since the backup must not begin again.
+    The backup's agents are not restored, because the masters would wait for every listed agent, even if it no longer
+    exists. Also, a drain or a maintenance that has ended since the backup must not begin again.
     """
     if REGISTRY not in backup.mesos:
         return {}
@@ -393,17 +404,19 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
 
 
 def _is_down(path: str, node: Znode | None) -> bool:
-    """Return whether a node is the record of a machine that is down for maintenance, which shuts its agents out."""
+    """Return whether a node records that a machine is down for maintenance. Agents on such a machine cannot
+    register.
+    """
     if node is None or not _parse_key(path).startswith(MACHINE):
         return False
     return bool(_decode_value(node).get("info", {}).get("mode") == "DOWN")
 
 
 def build_marathon_nodes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
-    """Return Marathon's nodes to restore: those of the backup, adapted to the cluster as it is now.
+    """Return Marathon's nodes to restore: the backup's nodes, adapted to the cluster as it is now.
 
     Instances whose agents or volumes are missing are left out, because Marathon would wait for them. Secrets that only
-    the cluster has are kept, and so is its framework id if `choose_framework_id` picks that.
+    the cluster has are kept. The cluster's present framework id is kept too, if `choose_framework_id` chooses it.
     """
     agent_ids = list_agent_ids(present)
     nodes = {}
@@ -428,12 +441,12 @@ def build_marathon_nodes(backup: Data, present: Data, on_agents: OnAgents = NOT_
 
 
 def _iter_values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:
-    """Yield the key and the node of each value of the bundled runtime."""
+    """Yield the key and the node of each value that the bundled Mesos or Marathon has stored."""
     return ((key, node) for path, node in nodes.items() if (key := _parse_key(path)))
 
 
 def _parse_key(path: str) -> str:
-    """Return the key of the bundled runtime's value at this path, or "" for any other node."""
+    """Return the key in a path of the form `/registry/SHARD/KEY`, or "" for any other path."""
     match path.split("/"):
         case ["", "registry", _, name]:
             return unquote(name)
@@ -454,7 +467,8 @@ def _list_volume_ids(instance: Mapping[str, Any]) -> set[str]:
 def can_stay(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
     """Return whether an instance from the backup can continue in the cluster.
 
-    It can if its agent, task or volumes may still exist, or if it is held stopped to get new volumes.
+    An instance can continue if its agent, task or volumes may still exist. It can also continue if it has a `hold` and
+    no agent, which means that the restore keeps it stopped in order to give it new volumes.
     """
     agent, volumes = instance.get("agent") or {}, _list_volume_ids(instance)
     if instance.get("hold") and not agent:
@@ -463,6 +477,7 @@ def can_stay(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnA
         return True
     if (instance.get("task") or {}).get("id") in on_agents.tasks:
         return True
-    # A known agent is enough, unless it has listed its volumes and this instance's are not among them.
+    # It is enough that the master knows the agent, unless the agent has listed its volumes and this instance's volumes
+    # are missing from the list.
     are_volumes_gone = bool(volumes) and agent.get("host") in on_agents.asked
     return agent.get("id") in known_agents and not are_volumes_gone

@@ -1,8 +1,11 @@
-"""Saves the data of persistent volumes into a backup file, and fills new volumes from it during a restore.
+"""Saves the data of persistent volumes into a backup file, and copies the data into new volumes during a restore.
 
-`BackUpWithVolumes` is the operation that saves them. To get consistent data, it has Marathon "hold" each instance, that
-is, keep it stopped, while its volumes are read. If some instances cannot be saved, the backup is "partial". `SavedData`
-fills the volumes of the instances that a restore holds. A "resident" is an instance with persistent volumes.
+`BackUpWithVolumes` is the operation that saves the volumes. To get consistent data, it has Marathon "hold" each app
+instance, that is, keep the instance stopped, while its volumes are read. If some instances cannot be saved, the backup
+is "partial". During a restore, Marathon holds the instances again, while `SavedData` "fills" their new volumes.
+
+`Resident` is Marathon's description of an instance with persistent volumes. An `OwnedVolume` is a volume as Marathon's
+state lists it, and a `StoredVolume` is a volume as its agent reports it.
 """
 
 from __future__ import annotations
@@ -52,16 +55,19 @@ from mesosctl.support.text import list_some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0
-"""How long a restore waits for an agent that has room for an instance."""
+"""How long a restore waits for an agent with enough free resources for an instance."""
 
 
 def is_selected(app: str, selection: Collection[str]) -> bool:
-    """Return whether `selection`, a list of apps, pods and groups, has this app or a group that contains it."""
+    """Return whether `selection`, a list of apps, pods and groups, has this app or a group that contains the app."""
     return any(f"{app}/".startswith(absolute(name).rstrip("/") + "/") for name in selection)
 
 
 def require_matches(apps: Collection[str], selection: Collection[str], place: str) -> None:
-    """Raise RefusedError if a name in `selection` matches none of `apps`, the apps that have volumes in `place`."""
+    """Raise RefusedError if a name in `selection` matches none of `apps`, the apps that have volumes.
+
+    `place` says in the message where the volumes were sought, such as "the cluster".
+    """
     for name in selection:
         if name != "/" and not any(is_selected(app, [name]) for app in apps):
             hint = f"these have one: {list_some(sorted(set(apps)), 'in all')}" if apps else None
@@ -85,13 +91,15 @@ class InstanceToSave:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupPlan(SavePlan):
     instances: Sequence[InstanceToSave]
-    """The instances to save. Their volumes are those in `contents`, in the same order."""
+    """The instances to save. `contents.volumes` lists their volumes in the same order."""
     unowned: Sequence[StoredVolume]
-    """The volumes that belong to no instance of Marathon. They are not saved, since a restore could not place them."""
+    """The volumes that belong to no instance of Marathon. They are not saved, because a restore would have no app for
+    them.
+    """
     copies_locally: bool
     """Whether volumes are first copied on their agent, so that the instance can start again before the download."""
     available: Collection[str] = ()
-    """The ids of all instances, selected or not, whose volumes their agents have reported."""
+    """The ids of all instances, selected or not, whose volumes were reported by their agents."""
 
     @property
     def interrupted(self) -> list[str]:
@@ -100,7 +108,7 @@ class BackupPlan(SavePlan):
 
 
 class _CutShort(Exception):
-    """Raised to discard the file that was begun, after a partial backup has been written in its place."""
+    """Raised to discard the unfinished backup file, after a partial backup has been written in its place."""
 
     def __init__(self, contents: Contents, kept: previous.KeptBackup | None) -> None:
         self.contents = contents
@@ -111,7 +119,8 @@ class _CutShort(Exception):
 class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     """Writes a backup that includes the data of persistent volumes.
 
-    Unlike a backup without volumes, it stops tasks, and so it is locked and audited.
+    Unlike a backup without volumes, this operation stops tasks. It therefore takes the cluster's lock, and is recorded
+    in the audit log.
     """
 
     file: Path
@@ -125,6 +134,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     replaces: bool = False
     """Whether an earlier backup exists at `file`."""
     meter: Meter = show_no_progress
+    """Shows the progress of each volume's transfer."""
     written: BackupWritten | None = field(default=None, init=False)
     """The result. It is set as soon as a file exists, even if the backup is partial and the operation then fails."""
     action = "backup"
@@ -137,7 +147,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     def plan(self, context: ClusterReader) -> BackupPlan:
         """Decide which instances to save and in which order, which to stop, and which must be left out."""
         assert self.contents.data
-        # Only the Marathon that mesosctl ships has a registry node.
+        # Only the Marathon that mesosctl ships has the ZooKeeper node `trees.REGISTRY`.
         if trees.list_app_versions(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
             raise RefusedError(
                 "a backup with volumes could not be restored: Apache's Marathon cannot hold an instance stopped",
@@ -147,7 +157,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         marathon_volumes = list(instances.list_volumes(self.contents.data))
         require_matches([volume.app for volume in marathon_volumes], self.selection, "the cluster")
 
-        # Ask the agents which volumes they have ("holdings"), and Marathon which instances use them.
+        # Ask the agents which volumes they have (their "holdings"), and ask Marathon which instances use the volumes.
         volume_users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in volume_users.holdings if agent.error}
         on_agents = {
@@ -168,7 +178,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             else:
                 chosen.append((self._plan_instance(stored, volume_users), instance_volumes))
 
-        # Instances that need no stop come first, so that they are saved even if a stopped one does not come back.
+        # Save the instances that need no stop first. They then get into the backup even if a stopped instance fails to
+        # start again, which ends the backup.
         def needs_stop(choice: tuple[InstanceToSave, list[OwnedVolume]]) -> bool:
             instance, _ = choice
             return volume_users.needs_stop(instance.volumes[0])
@@ -196,11 +207,11 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     def _list_instances_being_restored(
         self, selected: Sequence[OwnedVolume], volume_users: VolumeUsers
     ) -> list[UnsavedInstance]:
-        """Return the instances of the selected apps that a restore has not finished filling, which are not saved.
+        """Return the instances of the selected apps whose volumes an unfinished restore is still filling.
 
-        Such an app may stay held for days, and must not keep the other apps from being backed up. Leaving it out loses
-        nothing: if the previous backup file has its volumes, that file is kept. Raise RefusedError if no volume would
-        be left to save.
+        These instances are not saved. Such an app may stay held for days, and must not keep the other apps from being
+        backed up. Leaving the app out loses nothing, because the previous backup file is kept if it has the app's
+        volumes. Raises RefusedError if no volume would be left to save.
         """
         held = sorted(app for app in volume_users.find_apps_being_restored() if is_selected(app, self.selection))
         if held and all(volume.app in held for volume in selected):
@@ -222,7 +233,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
     ) -> bool:
         """Return whether this volume's instance must keep running, because other instances with volumes are down.
 
-        They might all be members of one replicated database.
+        All these instances might be members of one replicated database, which would not survive another stop.
         """
         needs_stop = self.stops and volume_users.needs_stop(volume)
         return needs_stop and not partial.may_stop(volume.app, self.selection, unavailable_apps)
@@ -233,10 +244,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return InstanceToSave(volumes, None, is_live=any(map(volume_users.is_in_use, volumes)))
 
     def apply(self, plan: BackupPlan, context: ClusterWriter) -> BackupWritten:
-        """Write the backup file, stopping one instance at a time, and raise an error if the result is partial.
+        """Write the backup file, stopping one instance at a time, and raise an error if the backup is partial.
 
-        If an instance does not come back after its stop, no further one is stopped, and the volumes that have been read
-        so far are written as a partial backup.
+        If an instance does not start again (`InstanceNotBack`), no further instance is stopped. The volumes that have
+        been read so far are then written as a partial backup.
         """
         reader = VolumeReader(context, copies_locally=plan.copies_locally)
         passphrase = self.ask_passphrase()
@@ -276,7 +287,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                 reader.await_return()
             except InstanceNotBack as error:
                 not_back_error = error
-        # A partial backup must be an error, because a nightly job looks only at the exit code.
+        # A partial backup must be an error, because a scheduled backup is monitored only by its exit code.
         if not_back_error or contents.unsaved:
             raise partial.build_error(self.file, self.written, not_back_error)
         return self.written
@@ -292,10 +303,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                     writer.add_stream(count_bytes(chunks, on_progress))
 
     def _write_first_volumes(self, planned: Contents, count: int, begun: Writer, passphrase: Secret) -> _CutShort:
-        """Write a partial backup with the first `count` volumes, which are copied from the unfinished file `begun`.
+        """Write a partial backup with the first `count` volumes, which are copied from `unfinished_file`.
 
-        That file cannot be finished, because its encrypted list of volumes comes before their data. Return the
-        exception that discards it.
+        That file cannot simply be ended early, because it begins with an encrypted list of all planned volumes. Return
+        the exception that the caller must raise to discard `unfinished_file`.
         """
         rest = {volume.instance: _make_unsaved_instance(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
         contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
@@ -343,17 +354,17 @@ def _make_saved_volume(owned: OwnedVolume, stored: StoredVolume, is_live: bool) 
 
 @dataclass(frozen=True, slots=True)
 class SavedData:
-    """The volumes in a backup file, from which a restore fills new ones."""
+    """The volumes in a backup file. A restore copies their data into new volumes."""
 
     volumes: Sequence[SavedVolume]
     streams: Streams
-    """Their data, in the same order."""
+    """The data of the `volumes`, in the same order."""
     hold_reason: str
-    """The reason with which Marathon holds the instances that wait for these data."""
+    """The text that identifies this restore's holds in Marathon. The held instances are waiting for their data."""
     meter: Meter = show_no_progress
 
     def size_of(self, volume: SavedVolume) -> int:
-        """Return the bytes that a volume will take on a disk: as measured by its agent, or else the size of its
+        """Return the bytes that a volume will take on a disk. If its agent did not measure that, use the size of its
         stream.
         """
         return self.streams.size(self.volumes.index(volume)) if volume.used_bytes is None else volume.used_bytes
@@ -361,8 +372,8 @@ class SavedData:
     def fill(self, context: ClusterWriter) -> None:
         """Fill the volumes of each instance that is held for this restore, and then release the instance.
 
-        Each is filled as soon as it is stopped and has volumes on an agent (a `site`). Raise MesosctlError if none
-        becomes ready in time.
+        An instance is filled as soon as it is stopped and has volumes on an agent (a `site`). Raises MesosctlError if
+        the remaining instances take too long to reach that state.
         """
         last_progress = time.monotonic()
         with context.apis() as apis:
@@ -374,14 +385,17 @@ class SavedData:
                     last_progress = time.monotonic()
                     continue
 
-                # An instance that has volumes is still stopping. The others are waiting for an agent with room.
+                # If a remaining instance has volumes, it is still stopping. An instance without volumes is waiting for
+                # an agent with enough free resources.
                 is_stopping = any(instance.site for instance in held)
                 if time.monotonic() - last_progress > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
                     raise _make_placement_error(held)
                 time.sleep(0.25)
 
     def _list_held(self, residents: Residents) -> list[Resident]:
-        """Return the instances that are held for this restore. It retries, because Marathon may have no leader yet."""
+        """Return the instances that are held for this restore. Failed requests are retried, as Marathon may have no
+        leader yet.
+        """
         listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
         return [instance for instance in listed if instance.held_for == self.hold_reason]
 

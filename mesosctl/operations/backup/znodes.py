@@ -1,7 +1,8 @@
 """Copies trees of ZooKeeper nodes to and from this machine, for backups and restores.
 
-It can also hand trees over to new credentials. A "login" is a ZooKeeper digest credential, `user:password`. Ephemeral
-nodes are always left out, because they stand for live sessions, such as those of the candidates in a leader election.
+This module can also change the ACLs of trees after a password has changed. A "login" is a ZooKeeper digest credential,
+`user:password`. Ephemeral nodes are always left out, because they belong to live sessions, for example in a leader
+election.
 """
 
 from __future__ import annotations
@@ -27,36 +28,42 @@ INTERNAL_ROOT = "/zookeeper"
 
 
 class ZooKeeper:
-    """A session with the ensemble of a cluster."""
+    """A session with a cluster's ZooKeeper servers."""
 
     def __init__(self, client: Any, private: str = "") -> None:
-        """Wrap a connected kazoo client. New nodes below the path `private` are accessible only with the client's
-        login.
+        """Wrap a connected kazoo client.
+
+        If `private_root` is given, new nodes below that path are accessible only with the client's login.
         """
         self._client = client
         self._private_root = private
 
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
-        """Return the tree below `root` as it was at one moment, by relative path. It is empty if `root` does not exist.
+        """Return a consistent snapshot of the tree below `root`, by relative path. The result is empty if `root` is
+        missing.
 
-        Raise MesosctlError if the tree never stops changing, and ForeignError if it cannot be read. With `acls`,
-        ForeignError is also raised if the tree could not be restored with the same access rights.
+        The subtrees in `without` are left out. Raises MesosctlError if the tree never stops changing, and ForeignError
+        if access is denied. With `acls`, the ACLs are copied too, and ForeignError is also raised if they cannot be
+        read completely.
         """
         (nodes,) = self._copy_consistently([root], without=without, acls=acls)
-        # ZooKeeper shows the digest of a login only to that login. Others see `x` in its place.
+        # ZooKeeper shows the digest of a login only to that login, and shows `x` to everybody else. Such an ACL could
+        # not be restored.
         if any(scheme == "digest" and id.endswith(":x") for node in nodes.values() for _, scheme, id in node.acl):
             raise ForeignError(f"{root} has nodes that belong to another login")
         return nodes
 
     def copy_together(self, *roots: str) -> list[Nodes]:
-        """Return several trees as they were at the same moment, without their ACLs. Raises like `copy`."""
+        """Return several trees as they were at the same moment, without their ACLs. Raises the same errors as
+        `copy`.
+        """
         return self._copy_consistently(roots)
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
         """Make the tree below `root` equal to `nodes`, by deleting, creating and updating nodes.
 
-        Nodes that are already right are skipped, so an interrupted call can be repeated. `last` is the path of a node
-        that is written after all others.
+        Nodes that are already correct are skipped, so an interrupted call can be repeated. `last` is the path of a node
+        that is written after all other nodes.
         """
         self._client.ensure_path(root)
         acl = self._choose_acl(f"{root}/")
@@ -87,15 +94,15 @@ class ZooKeeper:
         self._client.set(path, data)
 
     def _choose_acl(self, path: str) -> Any:
-        """Return the ACL for a new node. Below the private root it admits only this login. None means the default
-        ACL.
+        """Return the ACL for a new node, or None for the default ACL. Below the private root, only this login gets
+        access.
         """
         from kazoo.security import CREATOR_ALL_ACL
 
         return CREATOR_ALL_ACL if self._private_root and path.startswith(f"{self._private_root}/") else None
 
     def add(self, nodes: Nodes) -> None:
-        """Create those of `nodes` that do not exist yet, with their saved ACLs."""
+        """Create the `nodes` that do not exist yet, with their saved ACLs."""
         from kazoo.security import ACL, Id
 
         def create(path: str) -> Any:
@@ -106,11 +113,11 @@ class ZooKeeper:
             self._request_each(create, level, may_fail=(NodeExistsError,))
 
     def transfer_ownership(self, roots: Sequence[str], logins: Sequence[str]) -> None:
-        """Replace the old passwords of a ZooKeeper user in all ACLs: `logins` get the rights that the old logins have.
+        """Change a ZooKeeper user's passwords in all ACLs, so that `logins` get the rights of the user's old logins.
 
-        All `logins` have the same user. This covers the trees below `roots` and the nodes above them. It also covers
-        the nodes with which a new ensemble starts, since the masters may have protected those. Ephemeral nodes are left
-        out, because their sessions end before their login is retired.
+        All `logins` have the same user name. The change covers the trees below `roots`, and the ancestors of `roots`.
+        It also covers ZooKeeper's built-in nodes, such as `/zookeeper`, because the masters may have protected those
+        too. Ephemeral nodes are left out, because their sessions end before the old login is retired.
         """
         from kazoo.security import ACL, Id, make_digest_acl_credential
 
@@ -144,7 +151,7 @@ class ZooKeeper:
     def _copy_consistently(
         self, roots: Sequence[str], *, without: Sequence[str] = (), acls: bool = False
     ) -> list[Nodes]:
-        """Read trees, and then follow their changes until the copy matches one moment."""
+        """Read trees, and then follow their changes until the copy is a consistent snapshot."""
         mirror = Mirror(self._client, roots, without=without, acls=acls)
         mirror.fill()
 
@@ -160,7 +167,7 @@ class ZooKeeper:
         return [mirror.get_tree(root) for root in roots]
 
     def _read_tree(self, root: str) -> Nodes:
-        """Return the tree below a node. It may mix the states of different moments."""
+        """Return the tree below a node. Unlike `copy`, this is not a consistent snapshot if the tree is changing."""
         mirror = Mirror(self._client, [root])
         mirror.fill()
         return mirror.get_tree(root)

@@ -1,16 +1,15 @@
 """Installs software from an offline bundle on hosts that cannot reach any package source.
 
-`BundleSource` first asks each host which of the packages and images it needs (the "survey"). Those are uploaded, and
-become the only package source of apt or dnf for this run. The host's own sources stay as they are. Afterwards the
+A bundle is an archive of OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`). Each file in
+the archive is a "member". The bundle has packages for one or more "systems", each an operating system with an
+architecture.
+
+`BundleSource` first asks each host which packages and images it needs (the "survey"). These members are uploaded, and
+temporarily become the only package source of apt or dnf. The host's own sources are not changed. Afterwards the
 uploaded files are deleted.
 
-Words used here:
-
-- bundle: a file with OS packages, tarballs and Docker images (see `mesosctl.distribution.offline`).
-- member, or part: one file in the bundle.
-- system: an operating system and architecture for which the bundle has packages.
-- run: a set of connected hosts, with the "facts" that each has reported about itself.
-- step: a unit of work in a run. It returns "resources", the desired states of a host, such as installed packages.
+A `Run` is a set of connected hosts, with the `Facts` that each host has reported about itself. A `Step` is a unit of
+work in a run. It returns a host's "resources": the packages, files and commands that make up the desired state.
 """
 
 from __future__ import annotations
@@ -56,16 +55,16 @@ OFFLINE_MARKER = f"{STATE_DIR}/offline"
 """A file that exists on hosts that were installed from a bundle."""
 MIRROR_ADVICE = "point these hosts at a mirror of their repositories, and install the others with --bundle and --limit"
 ARCHIVE_BYTES = 32_000_000
-"""The size in bytes at which an archive of parts is closed, and the next one begun."""
+"""Members are uploaded in several tar archives. A new archive is begun when the current archive reaches this size."""
 
 
 @dataclass(slots=True)
 class HostNeeds:
-    """The parts of a bundle that one host needs."""
+    """The members of a bundle that one host needs."""
 
     system: TargetSystem
     packages: list[str] = field(default_factory=list)
-    """The package files to install, including those of dependencies."""
+    """The package files to install, including dependencies."""
     images: list[BundledImage] = field(default_factory=list)
     """The images that are not on the host yet."""
     runs_images: bool = False
@@ -75,23 +74,23 @@ class HostNeeds:
 
 
 class BundleSource:
-    """Makes a bundle the package source of an operation's runs.
+    """Makes a bundle the package source for the hosts.
 
-    The file is opened only when something has to be installed, so other commands work without it.
+    The bundle is opened only when something has to be installed, so other commands work even if the file is missing.
     """
 
     def __init__(self, path: Path) -> None:
         self.needs: dict[str, HostNeeds] = {}
         """What each host of the latest run needs. Hosts on which nothing is installed are not listed."""
         self.problems: dict[str, list[str]] = {}
-        """For each host of the latest run that the bundle does not fit, the reasons why."""
+        """Why the bundle does not fit a host of the latest run, by host name."""
         self._path = path
         self._other_systems: dict[str, TargetSystem] = {}
-        """The systems of hosts for which this bundle has no packages."""
+        """The systems of the hosts that this bundle has no packages for."""
         self._need_mirror: set[str] = set()
-        """The hosts with a system for which no bundle can be made."""
+        """The hosts whose system mesosctl cannot make bundles for. They need a mirror of their repositories instead."""
         self._has_conflicts = False
-        """Whether dependencies cannot be resolved on a host."""
+        """Whether the bundle's packages conflict with the installed packages on some host."""
         self._verified: set[str] = set()
 
     @cached_property
@@ -104,7 +103,9 @@ class BundleSource:
         return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
 
     def provide_tarballs(self, cluster: Cluster) -> None:
-        """Copy the inventory's tarballs from the bundle to this machine. Raise RefusedError if the bundle lacks one."""
+        """Copy the tarballs that the inventory lists from the bundle to this machine. Raise RefusedError if one is
+        missing.
+        """
         self._extract_tarballs(cluster, tarball.list_declared(cluster))
 
     def _extract_tarballs(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
@@ -121,9 +122,9 @@ class BundleSource:
                 shutil.copyfileobj(content, file)
 
     def gather_packages(self, run: Run, steps: Sequence[Step]) -> None:
-        """Find out what the run's hosts need for these steps, and stop if the bundle cannot supply it.
+        """Find out what the run's hosts need for these steps, and check that the bundle can supply it.
 
-        Raise RefusedError if the bundle lacks something, or if a needed part is damaged.
+        Raises RefusedError if the bundle lacks something, or if a needed member is damaged.
         """
         self.survey(run, steps)
         if self.problems:
@@ -134,6 +135,8 @@ class BundleSource:
             lines = [f"{', '.join(names)}: {problem}" for problem, names in hosts_by_problem.items()]
             raise self._make_mismatch_error(lines)
 
+        # Some hosts install ZooKeeper from a tarball whose version mesosctl pins, even if the inventory lists no
+        # tarball.
         if any("zookeeper_package" in step.stage.components for step in steps):
             self._extract_tarballs(run.cluster, tarball.list_pinned_for_hosts(run.cluster, run.facts))
 
@@ -155,7 +158,8 @@ class BundleSource:
         if not installs_software and not any(required_packages.values()):
             return
 
-        # The packages that a host needs depend on which Python the bundle offers for its system.
+        # The packages that a host needs depend on which Python the bundle offers for its system. So record that Python
+        # in the facts, and compute the packages again.
         for host in run.alive:
             host_system = requirements.detect_system(run.facts[host.name])
             if system := self.bundle.system(host_system.os, host_system.architecture):
@@ -188,7 +192,8 @@ class BundleSource:
             run.facts[host.name] = replace(facts, packages=package_removals.parse_answer(answer))
 
         hosts = [host for host in run.alive if installs_software or required_packages[host.name]]
-        # Reading `_indices` verifies and loads them, before the hosts are surveyed in parallel.
+        # `_indices` is loaded and verified on first use. Make that happen here, before the hosts are surveyed in
+        # parallel.
         if self._indices:
             run.on_hosts(FACTS_STAGE, hosts, survey_host, shown=False)
         self._verify(member for needs in self.needs.values() for member in _list_members(needs))
@@ -196,7 +201,11 @@ class BundleSource:
             self._provide_runtimes(run)
 
     def adjust_preflight_result(self, result: Problem) -> Problem:
-        """Return a result of the preflight check, replacing the one about package sources with one about the bundle."""
+        """Adjust one result of `mesosctl check` for hosts that are installed from a bundle.
+
+        Such hosts need no package sources, so the result "package-source" is replaced by whether the bundle fits the
+        host. Any other result is returned unchanged.
+        """
         if result.id != "package-source":
             return result
         [host] = result.hosts
@@ -213,7 +222,7 @@ class BundleSource:
     def wrap_steps(self, steps: Sequence[Step]) -> list[Step]:
         """Return the steps with the bundle as their package source.
 
-        A step that uploads the parts is added at the beginning, and one that loads the Docker images at the end.
+        Two steps are added. A new first step uploads the members, and a new last step loads the Docker images.
         """
         local_steps = [Step(step.stage, partial(_use_bundle_packages, step)) for step in steps]
         return [Step(PARTS, self._make_upload_resources), *local_steps, Step(IMAGES, self._make_image_resources)]
@@ -243,7 +252,10 @@ class BundleSource:
     def _record_needs(
         self, host: Host, system: TargetSystem, required_packages: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
-        """Parse the output of a host's survey program, and record what it needs and why the bundle may not fit."""
+        """Parse the output of a host's survey program, and record what the host needs and why the bundle may not fit.
+
+        `answer.all(KEY)` returns the values that the program has printed for a key.
+        """
         files, unavailable = self._indices[system.folder].resolve(answer)
         lacking: dict[str, list[str]] = {}
         for title, item in required_packages:
@@ -266,7 +278,10 @@ class BundleSource:
         )
 
     def _provide_runtimes(self, run: Run) -> None:
-        """Cache the bundle's builds of mesosctl's own Mesos that fit the hosts' Pythons, so that none is downloaded."""
+        """Copy the builds of mesosctl's own Mesos from the bundle into the local cache, so that nothing is downloaded.
+
+        Only the builds that fit the hosts' Python versions and architectures are copied.
+        """
         for host in run.alive:
             facts = run.facts[host.name]
             platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
@@ -286,7 +301,9 @@ class BundleSource:
         self._verified |= new
 
     def _make_mismatch_error(self, problems: Iterable[str]) -> RefusedError:
-        """Return the error for a bundle that does not fit the hosts, with the command that creates one that does."""
+        """Return the error for a bundle that does not fit the hosts. Its advice is the command that creates a suitable
+        bundle.
+        """
         manifest = self.bundle.manifest
         message = "\n".join(
             ["the bundle does not match the hosts; nothing was changed:", *(f"  - {problem}" for problem in problems)]
@@ -294,7 +311,7 @@ class BundleSource:
         if self._need_mirror:
             return RefusedError(message, where=str(self._path), fix=MIRROR_ADVICE)
 
-        # The new bundle should have all that this one has, plus the systems that it lacks.
+        # The new bundle should have everything in this bundle, plus the missing systems.
         systems = (*manifest.systems, *self._other_systems.values())
         options = [f" --os {system.os}" for system in systems]
         options += [" --repo FILE" for system in systems if system.manager == "dnf"]
@@ -319,13 +336,13 @@ class BundleSource:
         )
 
     def _make_upload_resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        """Return the resource that uploads a host's parts of the bundle, and unpacks them into a package source."""
+        """Return the resource that uploads the members which a host needs, and unpacks them into a package source."""
         needs = self.needs.get(host.name)
         if not needs or not (needs.packages or needs.images):
             return []
 
         members = _list_members(needs)
-        # The checksums of the parts, in the format of `sha256sum`.
+        # The checksums of the members, in the format of `sha256sum`.
         sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_get_file_name(member)}\n" for member in members)
         index = self._indices[needs.system.folder].packed if needs.packages else ""
         digest = hashlib.sha256((sums + index).encode()).hexdigest()
@@ -396,10 +413,10 @@ class BundleSource:
 
 
 def _protect_from_pruning(client: str, image: str) -> Command:
-    """Return the resource that gives an image an extra tag, so that the agent never deletes it.
+    """Return the resource that gives an image an extra tag, so that the Mesos agent never deletes the image.
 
-    The agent deletes unused images that it has pulled itself, and it may have pulled this one before it came in a
-    bundle. It keeps such an image only if the image also has a tag that the agent did not create.
+    The agent deletes unused images that it has pulled itself, unless they have a tag that the agent did not create. The
+    agent may have pulled this image before the bundle was used, and an offline host could not pull the image again.
     """
     tag = f"mesosctl-bundle:{hashlib.sha256(image.encode()).hexdigest()[:12]}"
     inspect = f"{client} image inspect --format '{{{{.Id}}}}'"
@@ -427,12 +444,13 @@ class _Index:
     def resolve(self, answer: PrintedValues) -> tuple[list[str], set[str]]:
         """Interpret a host's `answer` to the survey.
 
-        Return the package files that its package manager would install, and the names of the packages that it needs but
-        the bundle lacks.
+        Return the package files that the host's package manager would install, and the names of the needed packages
+        that the bundle lacks.
         """
         if self._system.manager == "dnf":
             table = "\n".join(answer.all("table"))
-            # This includes the packages that would be removed, which the next line filters out.
+            # dnf's table also lists the packages that would be removed. They are not in the bundle, so the next line
+            # drops them.
             rpms = {rpm.file for rpm in dnf.parse_transaction_table(table)}
             files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
             return files, set(answer.all("unknown"))
@@ -461,7 +479,7 @@ def _use_bundle_packages(step: Step, cluster: Cluster, host: Host, facts: Facts)
 
 
 def adds_repository(item: Resource) -> bool:
-    """Return whether a resource adds a package repository or fetches its key. An offline host could reach neither."""
+    """Return whether a resource adds a package repository or fetches its key. An offline host can reach neither."""
     if isinstance(item, File):
         return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))
     return isinstance(item, Command) and item.name.startswith("signing key of ")
@@ -470,7 +488,9 @@ def adds_repository(item: Resource) -> bool:
 def _list_required_packages(
     steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts
 ) -> list[tuple[str, Packages]]:
-    """Return the packages that a host must have after these steps, each with the title of what needs it."""
+    """Return the packages that a host must have after these steps, each with the title of the component that needs
+    them.
+    """
     requested: list[tuple[str, Packages]] = []
     for step in steps:
         if step.stage.components:
@@ -482,7 +502,7 @@ def _list_required_packages(
 
 
 def _list_members(needs: HostNeeds) -> list[str]:
-    """Return the paths, within the bundle, of the parts that a host needs."""
+    """Return the paths, within the bundle, of the members that a host needs."""
     return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(image.file for image in needs.images)]
 
 
@@ -492,5 +512,5 @@ def _runs_images(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def _get_file_name(member: str) -> str:
-    """Return the name that a part of the bundle has on the hosts."""
+    """Return the file name that a member of the bundle has on the hosts."""
     return member.rpartition("/")[2]
