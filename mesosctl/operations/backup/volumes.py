@@ -79,11 +79,8 @@ class InstanceToSave:
     """One instance whose volumes go into the backup."""
 
     volumes: Sequence[StoredVolume]
-    stopped: Resident | None
-    """The instance to hold while its volumes are read, or None if it is not held.
-
-    Its own attribute `stopped` says whether it was stopped already when the plan was made.
-    """
+    to_hold: Resident | None
+    """The instance that Marathon holds while its volumes are read, or None if no hold is needed."""
     is_live: bool
     """Whether a task may write to the volumes while they are read."""
 
@@ -104,7 +101,7 @@ class BackupPlan(SavePlan):
     @property
     def interrupted(self) -> list[str]:
         """The apps that have a running instance which the backup will stop."""
-        return sorted({saved.stopped.app for saved in self.instances if saved.stopped and not saved.stopped.stopped})
+        return sorted({saved.to_hold.app for saved in self.instances if saved.to_hold and not saved.to_hold.stopped})
 
 
 class _CutShort(Exception):
@@ -160,17 +157,17 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         # Ask the agents which volumes they have (their "holdings"), and ask Marathon which instances use the volumes.
         volume_users = VolumeUsers.ask(context, measure_holdings(context))
         unreachable_hosts = {agent.host for agent in volume_users.holdings if agent.error}
-        on_agents = {
+        reported_volumes = {
             volume.id: volume for volume in volume_users.list_valid_volumes() if volume.host not in unreachable_hosts
         }
-        unavailable_apps = {volume.app for volume in marathon_volumes if volume.id not in on_agents}
+        unavailable_apps = {volume.app for volume in marathon_volumes if volume.id not in reported_volumes}
         selected = [volume for volume in marathon_volumes if is_selected(volume.app, self.selection)]
         unsaved = self._list_instances_being_restored(selected, volume_users)
         being_restored = {instance.app for instance in unsaved}
 
         chosen: list[tuple[InstanceToSave, list[OwnedVolume]]] = []
         for instance_volumes in _group_by_instance([volume for volume in selected if volume.app not in being_restored]):
-            stored = [on_agents[volume.id] for volume in instance_volumes if volume.id in on_agents]
+            stored = [reported_volumes[volume.id] for volume in instance_volumes if volume.id in reported_volumes]
             if len(stored) < len(instance_volumes):
                 unsaved.append(_make_unsaved_instance(instance_volumes[0], Gap.UNAVAILABLE))
             elif self._must_keep_running(stored[0], volume_users, unavailable_apps):
@@ -187,21 +184,21 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         chosen.sort(key=needs_stop)
         to_save = [instance for instance, _ in chosen]
         saved = [
-            _make_saved_volume(volume, on_agents[volume.id], instance.is_live)
+            _make_saved_volume(volume, reported_volumes[volume.id], instance.is_live)
             for instance, instance_volumes in chosen
             for volume in instance_volumes
         ]
 
         marathon_volume_ids = {volume.id for volume in marathon_volumes}
-        interrupts = any(instance.stopped and not instance.stopped.stopped for instance in to_save)
+        interrupts = any(instance.to_hold and not instance.to_hold.stopped for instance in to_save)
         return BackupPlan(
             question="Write this backup?" if interrupts or self.replaces else "",
             contents=replace(self.contents, volumes=tuple(saved), unsaved=tuple(unsaved)),
             replaces=self.replaces,
             instances=to_save,
-            unowned=[volume for volume in on_agents.values() if volume.id not in marathon_volume_ids],
+            unowned=[volume for volume in reported_volumes.values() if volume.id not in marathon_volume_ids],
             copies_locally=self.copies_locally,
-            available={volume.instance for volume in marathon_volumes if volume.id in on_agents},
+            available={volume.instance for volume in marathon_volumes if volume.id in reported_volumes},
         )
 
     def _list_instances_being_restored(
@@ -252,23 +249,24 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         reader = VolumeReader(context, copies_locally=plan.copies_locally)
         passphrase = self.ask_passphrase()
         contents = plan.contents
-        not_back_error: InstanceNotBack | None = None
+        restart_error: InstanceNotBack | None = None
 
         def add_volumes(writer: Writer) -> None:
-            nonlocal not_back_error
+            nonlocal restart_error
             saved_count = 0
             for instance in plan.instances:
                 try:
-                    # Before stopping another instance, wait until the earlier ones are ready again.
-                    if instance.stopped and not instance.stopped.suspended:
+                    # Before stopping another instance, wait until the instances stopped earlier are ready again.
+                    if instance.to_hold and not instance.to_hold.suspended:
                         reader.await_return()
                         _require_reachable(plan.available, context)
                     self._add_instance(instance, reader, writer, context)
                 except InstanceNotBack as error:
-                    not_back_error = error
+                    restart_error = error
                     raise self._write_first_volumes(plan.contents, saved_count, writer, passphrase) from None
                 saved_count += len(instance.volumes)
 
+        # If an agent deletes its temporary copy of a volume during the download, the file is written again.
         try:
             kept = reader.retry_on_lost_copy(
                 lambda: previous.write_over(self.file, plan.contents, passphrase, add_volumes)
@@ -276,33 +274,35 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         except _CutShort as cut:
             contents, kept = cut.contents, cut.kept
         except MesosctlError:
-            if not_back_error:
-                context.events.warn(not_back_error.what)
+            if restart_error:
+                context.events.warn(restart_error.what)
             context.events.warn("No backup was written" + (f"; {self.file} is unchanged" if plan.replaces else ""))
             raise
         self.written = record_written(self.file, contents, kept, reader.pauses)
 
-        if not_back_error is None:
+        if restart_error is None:
             try:
                 reader.await_return()
             except InstanceNotBack as error:
-                not_back_error = error
+                restart_error = error
         # A partial backup must be an error, because a scheduled backup is monitored only by its exit code.
-        if not_back_error or contents.unsaved:
-            raise partial.build_error(self.file, self.written, not_back_error)
+        if restart_error or contents.unsaved:
+            raise partial.build_error(self.file, self.written, restart_error)
         return self.written
 
     def _add_instance(
         self, instance: InstanceToSave, reader: VolumeReader, writer: Writer, context: ClusterReader
     ) -> None:
         """Read the volumes of one instance, holding it stopped if that is planned, and add them to the file."""
-        with reader.open_streams(instance.stopped, instance.volumes, is_live=instance.is_live) as streams:
+        with reader.open_streams(instance.to_hold, instance.volumes, is_live=instance.is_live) as streams:
             for volume, chunks in zip(instance.volumes, streams, strict=True):
                 context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
                 with self.meter(volume.app, volume.used_bytes) as on_progress:
                     writer.add_stream(count_bytes(chunks, on_progress))
 
-    def _write_first_volumes(self, planned: Contents, count: int, begun: Writer, passphrase: Secret) -> _CutShort:
+    def _write_first_volumes(
+        self, planned: Contents, count: int, unfinished_file: Writer, passphrase: Secret
+    ) -> _CutShort:
         """Write a partial backup with the first `count` volumes, which are copied from `unfinished_file`.
 
         That file cannot simply be ended early, because it begins with an encrypted list of all planned volumes. Return
@@ -310,7 +310,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         """
         rest = {volume.instance: _make_unsaved_instance(volume, Gap.CUT_SHORT) for volume in planned.volumes[count:]}
         contents = replace(planned, volumes=planned.volumes[:count], unsaved=(*planned.unsaved, *rest.values()))
-        streams = begun.read_back()
+        streams = unfinished_file.read_back()
 
         def copy_volumes(writer: Writer) -> None:
             for number in range(count):

@@ -30,13 +30,13 @@ INTERNAL_ROOT = "/zookeeper"
 class ZooKeeper:
     """A session with a cluster's ZooKeeper servers."""
 
-    def __init__(self, client: Any, private: str = "") -> None:
+    def __init__(self, client: Any, private_root: str = "") -> None:
         """Wrap a connected kazoo client.
 
         If `private_root` is given, new nodes below that path are accessible only with the client's login.
         """
         self._client = client
-        self._private_root = private
+        self._private_root = private_root
 
     def copy(self, root: str, *, without: Sequence[str] = (), acls: bool = False) -> Nodes:
         """Return a consistent snapshot of the tree below `root`, by relative path. The result is empty if `root` is

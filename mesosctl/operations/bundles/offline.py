@@ -68,9 +68,9 @@ class HostNeeds:
     images: list[BundledImage] = field(default_factory=list)
     """The images that are not on the host yet."""
     runs_images: bool = False
-    """Whether the host is to have all of the bundle's images in the end."""
-    there: frozenset[str] = frozenset()
-    """The names of the parts that an interrupted run has already uploaded."""
+    """Whether the host runs Docker images for apps, and so must have all of the bundle's images."""
+    already_uploaded: frozenset[str] = frozenset()
+    """The file names of the members that an interrupted run has already uploaded."""
 
 
 class BundleSource:
@@ -274,7 +274,7 @@ class BundleSource:
             system=system,
             packages=files,
             images=[images[name] for name in answer.all("image")],
-            there=frozenset(answer.all("there")),
+            already_uploaded=frozenset(answer.all("there")),
         )
 
     def _provide_runtimes(self, run: Run) -> None:
@@ -359,7 +359,7 @@ class BundleSource:
             "mark": OFFLINE_MARKER,
             "state": digest,
         }
-        not_uploaded = [member for member in members if _get_file_name(member) not in needs.there]
+        not_uploaded = [member for member in members if _get_file_name(member) not in needs.already_uploaded]
         return [
             Delivery(
                 name=f"{' and '.join(descriptions)} of the bundle ({size / 1e6:.0f} MB)",
