@@ -1,13 +1,16 @@
-"""Builds the verdict on a change to apps, pods, groups or jobs, which is the result of a dry run.
+"""Reviews a change to apps, pods, groups or jobs, and builds the `Verdict` that a dry run returns.
 
-A verdict has the consequences of the change, and three kinds of "findings". A "refusal" means that Marathon rejects the
-change. A "mistake" is something valid that is probably unintended, and that the user must accept explicitly. A warning
-needs no answer. A "notice" is what a check finds in one definition, before it is classified as a mistake or a warning.
+A verdict describes the consequences of the change, and lists problems (`Finding`) of three kinds. A refusal means that
+Marathon rejects the change. A mistake is valid but probably unintended, so the user must accept it explicitly. A
+warning only informs the user.
 
-A notice counts as a mistake only if the change introduces it, and is otherwise a warning. For most notices, that is
-decided by checking both the old and the new definition. That does not work for a "lost" field, one that is unknown or
-ignored, because it leaves no trace in the stored definition. A lost field counts as introduced whenever the app
-changes, so applying an unchanged file again gives only a warning.
+The checks in the package `mistakes` report each problem as a `Notice`. This module decides whether the notice becomes a
+mistake or a warning. In general, only a problem that the change introduces can be a mistake. To find out whether a
+problem is new, the checks run on both the old and the new definition.
+
+Unknown and ignored fields cannot be compared in this way, because Marathon does not store them. `check_lost_fields`
+finds such fields in the submitted JSON, and they count as new whenever the app changes. So applying an unchanged file
+again gives only a warning, unless the field is misspelt.
 """
 
 from __future__ import annotations
@@ -46,11 +49,13 @@ _MAX_GROUP_DEPTH = 100
 
 
 class ChangeReview:
-    """Collects the findings and consequences of one change, and returns them as a `Verdict`.
+    """Collects the problems and consequences of one change, and returns them as a `Verdict`.
 
-    Call `apply` with the change's edits, then `compare` with the trees of groups before and after them, and finally
-    `build_verdict`. `services` says whether the cluster has an ingress proxy, DNS names, or Apache Mesos.
-    `with_volumes` returns how many instances of a stored app have persistent volumes.
+    Call `apply` with the change's edits. Then call `compare` with the old and the new tree of groups, and finally
+    `build_verdict`.
+
+    `services` says whether the cluster has an ingress proxy and DNS names, and whether it runs Apache Mesos.
+    `with_volumes` is a function that counts how many instances of a stored app have persistent volumes.
     """
 
     def __init__(
@@ -70,10 +75,10 @@ class ChangeReview:
         """The kind and the JSON of each refused definition, by id."""
 
     def apply(self, draft: TreeDraft, edits: Iterable[Edit]) -> None:
-        """Apply the valid edits to the draft, and record a refusal for each of the others.
+        """Apply each valid edit to `draft`, a working copy of the tree, and record a refusal for each invalid edit.
 
-        The unknown fields of a refused definition are still reported later, because they are often the cause. An
-        example is `image` at the top level of an app.
+        `compare` still reports the unknown fields of a refused definition, because they often cause the refusal. For
+        example, an app with `image` at its top level is refused because it has nothing to run.
         """
         for edit in edits:
             try:
@@ -85,9 +90,9 @@ class ChangeReview:
                 self._definitions.update(_list_definitions(edit))
 
     def refuse(self, error: ModelError, id: str = "", raw: object = None) -> None:
-        """Record the violations of an error as refusals, with messages that people can read.
+        """Record each violation in `error` as a refusal, with a message that people can read.
 
-        If the error is about a single definition, `raw` is its JSON and `id` is its id.
+        If the error is about a single definition, `raw` is that definition's JSON and `id` is its id.
         """
         for violation in error.violations[:MAX_FINDINGS]:
             explained = explain_violation(violation, raw)
@@ -97,7 +102,7 @@ class ChangeReview:
             )
 
     def compare(self, old: Group, new: Group, restarted: Collection[str] = ()) -> None:
-        """Record the mistakes, warnings and consequences for everything that the change names, alters or restarts.
+        """Record the mistakes, warnings and consequences for each definition that is submitted, altered or restarted.
 
         `old` is the tree before the change, and `new` is the tree that the accepted edits have produced. `restarted`
         has the ids of the apps that the change restarts.
@@ -112,7 +117,8 @@ class ChangeReview:
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
             kind, raw = self._definitions.get(id, ("app", {}))
-            # The id is not that of an app or a pod. For a group, only the lost fields are checked.
+            # Neither tree has an app or a pod with this id. If the id belongs to a group, check only for unknown and
+            # ignored fields.
             if before is None and after is None:
                 if kind == "group":
                     self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=changes_anything)
@@ -125,13 +131,15 @@ class ChangeReview:
                 self._record_notices(id, check_lost_fields(kind, raw, after), is_introduced=is_changed)
                 self._record_compared_notices(id, self._run_checks(before, old), self._run_checks(after, new), outcome)
 
-                # Each of these new findings is about a field without effect, unless its code is one of `RISKS`.
+                # The consequences also list the fields that have no effect. The findings just recorded are about such
+                # fields, except for the codes in `RISKS`. Those codes warn of fields that do take effect, but are
+                # risky.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
                 outcome = replace(outcome, without_effect=tuple(ineffective_fields))
 
-                # Look for risks to data: an empty volume behind a virtual IP that already serves data, or a directory
-                # on the host that an instance would leave behind when it moves.
+                # Look for two risks to data. A new, empty volume may get clients from a virtual IP that already serves
+                # data. And an instance that moves to another host leaves its host directories behind.
                 if outcome.action != "none":
                     data_notices = chain(volume_check.check_new_volumes(before, after), check_host_paths(after))
                     self._record_notices(id, data_notices, is_introduced=True)
@@ -140,8 +148,8 @@ class ChangeReview:
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
         """Record the mistakes, warnings and consequences of creating or replacing a job.
 
-        The checks run on the app that is equivalent to the job. The paths in their notices are then translated back to
-        the job's fields.
+        The checks are written for apps, so the job is first converted to an app. The field paths in the resulting
+        notices are then translated back to the job's fields.
         """
 
         def notices(job: JobSpec | None) -> Iterator[Notice]:
@@ -181,8 +189,9 @@ class ChangeReview:
             yield from chain.from_iterable(islice(check, MAX_FINDINGS) for check in checks)
 
     def _check_apache_mesos_support(self, spec: RunSpec) -> Iterator[Notice]:
-        """Yield a notice for each field that behaves differently on Apache Mesos or Clusterd, if the cluster runs
-        one.
+        """Yield a notice for each field that behaves differently on Apache Mesos or its fork Clusterd.
+
+        Yield nothing if the cluster runs mesosctl's own Mesos.
         """
         if not self._services.apache_mesos:
             return
@@ -192,9 +201,10 @@ class ChangeReview:
                 yield Notice(difference.code, field, message, difference.fix)
 
     def _record_notices(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
-        """Record notices for which the old definition offers no comparison, as mistakes or as warnings.
+        """Record notices as mistakes or warnings, without comparing them with the notices of the old definition.
 
-        `is_introduced` says whether the change is taken to introduce them. A misspelt field is a mistake in any case.
+        The caller decides with `is_introduced` whether the problems count as new. An old problem is only a warning, but
+        a misspelt field is always a mistake.
         """
         for notice in islice(notices, MAX_FINDINGS):
             counts_as_mistake = notice.is_mistake and (is_introduced or notice.is_typo)
@@ -204,9 +214,9 @@ class ChangeReview:
     def _record_compared_notices(
         self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences
     ) -> None:
-        """Record the notices about a new definition (`after`), given those about the old one (`before`).
+        """Record the notices about a new definition (`after`) by comparing them with the old definition's (`before`).
 
-        Only a notice that the old definition did not have can be a mistake. All others become warnings.
+        A notice can become a mistake only if it is missing from `before`. All other notices become warnings.
         """
         old_keys = set(map(_make_comparison_key, before))
         for notice in after:
@@ -226,9 +236,10 @@ def _make_comparison_key(notice: Notice) -> tuple[str, str]:
 
 
 def _escalate_for_lost_url(notice: Notice, outcome: Consequences) -> Notice:
-    """Turn a notice about a label into a mistake, and add a URL that the change takes out of service to its message.
+    """Turn a notice about a label into a mistake, because the same change takes a URL out of service.
 
-    A newly added label without effect is never harmless if a URL disappears in the same change.
+    A new label without effect is usually harmless, but here it may be why the URL disappears. The returned notice names
+    that URL in its message.
     """
     code = notice.code if notice.is_mistake else Code.NOT_SERVED
     return notice._replace(code=code, message=f"{notice.message}; {outcome.urls.lost[0]} would no longer be served")

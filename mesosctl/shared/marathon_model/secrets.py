@@ -1,10 +1,11 @@
 """Checks the names of secrets, and the ways in which apps and pods refer to them.
 
-A secret is a value that Marathon stores under a name such as `shop/db-password`. It belongs to a group, here `/shop`,
-and only apps and pods in that group may use it. This module never sees the values, which the runtime handles.
+A secret is a value that Marathon stores under a name such as `shop/db-password`. This secret belongs to the group
+`/shop`, and only apps and pods in that group may use it. This module never sees the values of secrets.
 
-The syntax is that of Marathon's docs/secrets.md. The field `secrets` of a definition maps a "local name" to a `source`,
-which is the name in the store. Environment variables and volumes refer to the secret by its local name.
+The syntax follows Marathon's docs/secrets.md. A definition declares `secrets: {password: {source: shop/db-password}}`.
+Here `source` is the secret's name in Marathon's store, and `password` is its "local name". Environment variables and
+volumes refer to the secret by the local name.
 """
 
 from __future__ import annotations
@@ -20,7 +21,9 @@ from mesosctl.shared.marathon_model.group import RunSpec, is_well_formed, parent
 from mesosctl.shared.marathon_model.pod import Pod
 
 MAX_SECRET_BYTES = 64 * 1024
-"""The largest value of a secret. It is sent with every launch of a task, and must fit into an environment variable."""
+"""The largest size of a secret's value. The value is sent with every task launch, and must fit into an environment
+variable.
+"""
 SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
 _LONGEST_NAME = 255
 _LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
@@ -60,7 +63,10 @@ def secret_name_problem(source: str) -> str | None:
 
 
 def may_use_secret(id: str, source: str) -> bool:
-    """Return whether the app or pod `id` may use a secret. The secret's group must be `id`, or a group above it."""
+    """Return whether the app or pod `id` may use the secret named `source`.
+
+    For example, `shop/db-password` may be used by everything below `/shop`, and by an app whose id is `/shop`.
+    """
     return f"{id}/".startswith(secret_group(source).rstrip("/") + "/")
 
 
@@ -93,7 +99,7 @@ def secret_violations(spec: RunSpec) -> Iterator[Violation]:
             yield Violation(path, f"the secret {name} is only for {secret_group(name)}, and {spec.id} is not in it")
 
     for use in secret_uses(spec):
-        # A variable with an empty local name is reported by `admission.py`.
+        # Skip a variable with an empty local name, because `admission.py` already reports it.
         is_unnamed_variable = use.is_variable and not use.local_name
         if use.local_name not in spec.secrets and not is_unnamed_variable:
             yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
@@ -144,8 +150,9 @@ def _validate_pod_secret_files(pod: Pod) -> Iterator[Violation]:
 def _check_secret_file_path(path: str, volume_paths: list[str], has_image: bool) -> str | None:
     """Return a message that says why a secret cannot be mounted at `path`, or None if it can.
 
-    `volume_paths` has the paths of all the container's volumes. An absolute path is allowed only with an image. Without
-    an image, the secret would cover a file of the host, such as /etc/sudoers.
+    `volume_paths` has the paths of all the container's volumes. An absolute path is allowed only if the container has
+    an image. Otherwise the task uses the host's file system, and the secret could be mounted over a file such as
+    /etc/sudoers.
     """
     is_normalized = path == posixpath.normpath(path) and ".." not in path.split("/")
     has_forbidden_character = ":" in path or "\0" in path

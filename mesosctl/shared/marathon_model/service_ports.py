@@ -1,8 +1,7 @@
 """Assigns service ports, the cluster-wide ports on which a load balancer accepts connections for an app.
 
-An app asks for any free port by giving the service port 0. It then gets a port that no other app in the tree of groups
-uses, from the range between Marathon's `--local_port_min` and `--local_port_max`. Source: docs/ports.md of Marathon
-1.5.
+An app asks for any free port by setting the service port to 0. Marathon then picks a port between its flags
+`--local_port_min` and `--local_port_max` that no other app uses. Source: docs/ports.md of Marathon 1.5.
 """
 
 from __future__ import annotations
@@ -22,9 +21,10 @@ _replace = msgspec.structs.replace
 
 
 def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
-    """Return the new tree with each service port 0 replaced by a free port from `low` up to, but not including, `high`.
+    """Return the new tree of groups, with each service port 0 replaced by a free port from `range(low, high)`.
 
-    An app first gets back the ports that it has in the old tree. Raise ValidationError if too few ports are free.
+    An app that exists in the old tree reuses its old ports before it gets new ones. Raise ValidationError if too few
+    ports are free.
     """
     new_apps, old_apps = collect_apps(new), collect_apps(old)
     unassigned = [
@@ -44,7 +44,10 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
 
 
 def keep_service_ports(old: App, new: App) -> App:
-    """Return the new app with each service port 0 replaced by one of the old app's ports, as long as any are left."""
+    """Return the new app with each service port 0 replaced by one of the old app's ports.
+
+    If the old app has too few ports, the remaining service ports stay 0.
+    """
     if _has_all_service_ports(new):
         return new
     kept = _find_reusable_ports(old, low=1, high=PORT_RANGE_END, used=set(new.service_ports))

@@ -1,8 +1,8 @@
 """Keeps an app with the label MARATHON_SINGLE_INSTANCE_APP from running twice when its host is lost.
 
 The task on a lost host may still be running, so starting a replacement could create a second copy. A new app with the
-label therefore gets `unreachableStrategy: disabled`, unless its definition sets a strategy. An existing app keeps the
-strategy that it has, and its user gets a warning.
+label therefore gets `unreachableStrategy: disabled`, unless its definition sets a strategy. An existing app keeps its
+strategy. If that strategy allows a replacement, the user gets a warning.
 """
 
 from __future__ import annotations
@@ -29,8 +29,9 @@ def is_single_instance(spec: RunSpec) -> bool:
 def with_implied_strategy(app: App, old: App | None) -> App:
     """Return the app with the `unreachableStrategy` that its single-instance label implies.
 
-    Call this only if the definition sets no strategy. `old` is the stored app, if any, whose strategy is then kept. An
-    app with persistent volumes (`resident`) is left alone, because its strategy is always `disabled`.
+    Call this only if the submitted definition sets no strategy. `old` is the stored app, or None if the app is new. A
+    new app gets `disabled`, and a stored app keeps its strategy. An app with persistent volumes (`resident`) is
+    returned unchanged, because its strategy is always `disabled`.
     """
     if not is_single_instance(app) or app.resident:
         return app
@@ -55,7 +56,7 @@ def warn_of_lost_host(before: RunSpec | None, after: RunSpec) -> Iterator[Findin
 def warn_of_second_copy(app_id: str, hosts: Collection[str]) -> Finding:
     """Return a warning that a command may start a second copy of an app.
 
-    It is for commands that replace the tasks on these unreachable hosts despite `unreachableStrategy: disabled`.
+    Some commands, such as a restart, replace the tasks on unreachable `hosts` despite `unreachableStrategy: disabled`.
     """
     names = ", ".join(sorted(hosts))
     are = "is" if len(hosts) == 1 else "are"

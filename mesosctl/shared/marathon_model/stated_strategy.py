@@ -1,8 +1,8 @@
 """Records whether a definition explicitly asks for the default upgrade strategy, or just leaves the strategy out.
 
-The difference matters in a deployment: only if the strategy was left out may Marathon stop an old instance before its
-replacement is ready. Both definitions would look the same once their defaults are filled in, so the explicit one is
-marked with `versionInfo.statesStrategy`.
+The difference matters in a deployment. If the strategy was left out, Marathon may stop an old instance to make room for
+its replacement. If the user wrote the strategy, Marathon keeps to it. The two definitions look the same once their
+defaults are filled in, so an explicit strategy is marked with the flag `versionInfo.statesStrategy`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from mesosctl.shared.marathon_model.pod import Pod
 
 _Spec = TypeVar("_Spec", App, Pod)
 _FIELDS_SHOWN_WITH_STRATEGY = {"killSelection", "unreachableStrategy"}
-"""Fields that Marathon always shows next to the upgrade strategy."""
+"""Marathon's responses always include these fields next to the upgrade strategy."""
 
 
 def has_explicit_strategy(spec: RunSpec) -> bool:
@@ -28,7 +28,7 @@ def has_explicit_strategy(spec: RunSpec) -> bool:
 def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
     """Return `spec`, marked with `statesStrategy` if its JSON (`raw`) explicitly asks for the default strategy.
 
-    `old` is the stored definition that it would replace, if any.
+    `old` is the stored definition that `spec` would replace, or None if the app or pod is new.
     """
     fields, name = raw, "upgradeStrategy"
     if isinstance(spec, Pod) and isinstance(raw, dict):
@@ -36,8 +36,8 @@ def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
     if not isinstance(fields, dict) or fields.get(name) is None or has_explicit_strategy(spec):
         return spec
 
-    # Editors and rollbacks send back the definition as Marathon showed it, with all defaults filled in. That is not a
-    # request for the default strategy. It is recognised by the other defaults that come with it.
+    # Edits and rollbacks send back a definition that they fetched from Marathon, with all defaults filled in. The user
+    # did not ask for the strategy in such a definition. We recognise it by the other fields that Marathon fills in.
     has_all_defaults = _FIELDS_SHOWN_WITH_STRATEGY.issubset(fields)
     if old and not has_explicit_strategy(old) and has_all_defaults:
         return spec

@@ -1,7 +1,7 @@
 """Rewrites Marathon's error codes for JSON of the wrong type as messages that people can read.
 
 For example, `error.expected.jsnumber` at `/mem` becomes `is "512M", but must be a number`, with advice on how to write
-that field. The codes are those that `json_reader` produces for apps, pods and jobs.
+that field. The module `json_reader` produces these codes when it parses an app, a pod or a job.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ _LONGEST_SHOWN_VALUE = 60
 def explain_violation(violation: Violation, sent: object) -> Violation:
     """Return the violation with its error code replaced by a readable message, and with advice on how to fix it.
 
-    `sent` is the JSON that was refused, from which the wrong value is quoted. A violation whose message is not one of
-    the known codes is returned unchanged.
+    `sent` is the JSON that was refused. The new message quotes the wrong value from that JSON. If the violation's
+    message is not a known error code, the violation is returned unchanged.
     """
     path, code = violation.path, violation.message
     if code == "error.path.missing":
@@ -64,12 +64,14 @@ def explain_violation(violation: Violation, sent: object) -> Violation:
     if code not in _CODES:
         return violation
 
-    # `/healthChecks(0)/path` has the steps `healthChecks`, `0` and `path`. The field is the last that is no index.
+    # Split the path into steps: `/healthChecks(0)/path` gives `healthChecks`, `0` and `path`. The field's name is the
+    # last step that is not a list index.
     steps = re.findall(r"[^/()]+", path)
     field = next((step for step in reversed(steps) if not step.isdigit()), "")
     value = _find_value(sent, steps)
 
-    # Marathon's path ends at the map and lacks the key, so look for the entry with the wrong type.
+    # For a wrong entry in a map such as `env`, the violation's path names only the map. Find the entry's key, so that
+    # the message can name it.
     if isinstance(value, dict) and field in ("env", "environment", "labels"):
         name = next((name for name, item in value.items() if not isinstance(item, str | dict | None)), None)
         if name is not None:
@@ -92,7 +94,8 @@ def _describe_expected(code: str, steps: Sequence[str], value: object) -> str:
     # A pod's `scaling.kind` has just one valid value.
     if choices and steps[-1] == "kind":
         return f"must be {choices[0]}"
-    # The field accepts either one special word, such as `unlimited` or `disabled`, or a number or an object.
+    # The field normally holds a number or an object, but also accepts one special word, such as `unlimited` or
+    # `disabled`.
     if choices:
         return f"must be {'a number' if 'resourceLimits' in steps else 'an object'} or {choices[0]}"
 
@@ -122,7 +125,8 @@ def _format_value(value: object) -> str:
 
 def _list_choices(steps: Sequence[str]) -> list[str]:
     """Return the enumerated values that the field at the path `steps` accepts in an app, a pod or a job."""
-    # Skip list indexes, and the lists of a group in which the definition is nested.
+    # Reduce the path to field names within one definition. Skip list indexes, and the `apps`, `pods` and `groups` of
+    # any enclosing group.
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
     return list(dict.fromkeys(word for form in _get_form_types() for word in _find_literals(form, names)))
 
@@ -133,7 +137,10 @@ def _get_form_types() -> tuple[types.Type, ...]:
 
 
 def _find_literals(form: types.Type, names: Sequence[str]) -> Iterator[str]:
-    """Yield the `Literal` values of the field that is reached from the type `form` by following the field `names`."""
+    """Yield the `Literal` values that a nested field accepts.
+
+    `names` is the path to that field, starting from the type that `type_info` describes.
+    """
     if isinstance(form, types.UnionType):
         for alternative in form.types:
             yield from _find_literals(alternative, names)

@@ -1,10 +1,10 @@
 """Checks a parsed app, or a whole tree of groups, against Marathon's rules.
 
 `validate_app` and `validate_group` are the entry points. Each of the other functions checks one part of a definition,
-and yields a `Violation` with the field's path and a message for each broken rule. `validation_pod` checks pods, and
-reuses the public functions for the parts that pods have in common with apps.
+and yields a `Violation` with the field's path and a message for each broken rule. The module `validation_pod` checks
+pods, and reuses the public functions here for the parts that pods have in common with apps.
 
-The rules and paths are those of Marathon 1.5. Source: its RAML, and its
+The rules and paths follow Marathon 1.5. Source: its API specification (RAML), and its
 docs/{constraints,health-checks,ports,persistent-volumes,networking,application-groups}.md.
 """
 
@@ -45,13 +45,15 @@ from mesosctl.shared.patterns import PatternError, check_pattern
 
 MAX_INT = 2**31 - 1
 LARGEST_AMOUNT = 2**53
-"""The largest amount of a resource, such as megabytes. Mesos stores amounts as doubles, which are exact up to this."""
+"""The largest amount of a resource, such as megabytes. Mesos stores amounts as doubles, which lose precision above
+2**53.
+"""
 NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
 _LONGEST_ID = 198
 """The most characters in an id.
 
-Earlier releases named an app's tasks `<id>.instance-<UUID>._app.<number>`. A task's directory has the same name, which
-may have at most 255 characters.
+A task's directory is named after the task, and a directory name may have at most 255 characters. This limit leaves room
+for the task names of earlier mesosctl releases, which were `<id>.instance-<UUID>._app.<number>`.
 """
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
 """Matches `//cmd`, which is Marathon's name for the default executor, a path, or the empty string."""
@@ -80,7 +82,7 @@ CHECK_MINIMA = {
 def validate_app(app: App, *, features: Collection[str] = ()) -> list[Violation]:
     """Return everything that is wrong with the app, or an empty list if it can run.
 
-    `features` are those that Marathon's `--enable_features` turns on.
+    `features` has the values of Marathon's flag `--enable_features`.
     """
     return [
         *id_violations(app.id),
@@ -117,8 +119,8 @@ def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
 def range_violations(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
     """Yield a violation for each numeric field of `item` that is below its minimum or too large for Marathon.
 
-    `minima` has the smallest value of each field to check. Fields that are None were not given, and are skipped. The
-    message `error.max` is the original Marathon's code for a number that is too large.
+    `minima` maps the name of each field to check to its smallest allowed value. A field that is None was not given, and
+    is skipped. The message `error.max` is the original Marathon's code for a number that is too large.
     """
     for name, minimum in minima.items():
         value = getattr(item, name)
@@ -219,7 +221,7 @@ def _validate_regex(value: str | None, path: str) -> Iterator[Violation]:
 def _validate_strategies(app: App) -> Iterator[Violation]:
     """Yield the violations of an app's upgrade strategy and unreachable strategy.
 
-    Stricter rules apply to single-instance apps, and to resident apps, which are those with persistent volumes.
+    Stricter rules apply to single-instance apps, and to "resident" apps (apps with persistent volumes).
     """
     upgrade = app.upgradeStrategy
     for name in ("maximumOverCapacity", "minimumHealthCapacity"):
@@ -315,7 +317,10 @@ def _validate_health_check(app: App, check: AppHealthCheck, path: str) -> Iterat
 
 
 def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
-    """Yield a violation if the `host` of the check at `path` is not a host name. It is sent as the `Host` header."""
+    """Yield a violation unless `host`, which an HTTP check sends as its `Host` header, is a host name.
+
+    `path` is the path of the health or readiness check in the definition.
+    """
     if host is not None and not re.fullmatch(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*", host):
         yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
 
@@ -446,7 +451,7 @@ def _validate_image(container: Container) -> Iterator[Violation]:
 def _validate_volume(volume: AppVolume, path: str) -> Iterator[Violation]:
     """Yield the violations of one volume of an app.
 
-    It must be persistent, external or a secret, or have a `hostPath`.
+    A volume needs one of the fields `persistent`, `external`, `secret` and `hostPath`.
     """
     if not volume.containerPath:
         yield Violation(f"{path}/containerPath", "must not be empty")
@@ -509,8 +514,9 @@ def validate_group(
 ) -> list[Violation]:
     """Return everything that is wrong with the tree as a whole: duplicate ids and dependency cycles.
 
-    If `before` is the tree before a change, also return the changes to persistent volumes that are not allowed.
-    `existing` returns the sizes of the volumes that an app's instances really have.
+    `before` is the tree before a change. If it is given, forbidden changes to persistent volumes are reported too.
+    `get_volume_sizes` returns the real sizes of an app's existing volumes, and by default takes them from the
+    definition.
     """
     violations = [violation for group in walk(root) for violation in _validate_distinct_ids(group)]
     if cycle_ids := find_dependency_cycle(root):

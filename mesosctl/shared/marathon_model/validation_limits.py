@@ -1,11 +1,12 @@
 """Checks definitions, and the whole tree of groups, against the size limits in `field_table`.
 
-These checks take time linear in the size of their input. They run before all others, which may therefore assume that a
-definition is within the limits. The functions named `…_excess` return a list of violations, which is empty if nothing
-is too large. An `InputLimit` declares one limit, and `ServerLimits` has the values that are in force on this Marathon.
+These checks take time linear in the size of their input, and run before any other validation. Later checks can
+therefore assume that a definition is within the limits. The functions with `excess` in their names return a list of
+violations, which is empty if nothing is too large. An `InputLimit` declares one limit, and `ServerLimits` has the
+values that this Marathon is configured with.
 
-What is already stored is tolerated. An app that is over a limit can be changed and scaled down, but cannot grow
-further.
+A stored definition may already be over a limit, for example because the limit was lowered. Such a definition can still
+be changed and scaled down, but cannot grow further.
 """
 
 from __future__ import annotations
@@ -41,7 +42,7 @@ _replace = msgspec.structs.replace
 class _Measurement(NamedTuple):
     """A measured size in a definition, together with the limit that applies to it.
 
-    It is called an "overrun" if it is above that limit.
+    An "overrun" is a measurement that is above its limit.
     """
 
     limit: InputLimit
@@ -49,13 +50,14 @@ class _Measurement(NamedTuple):
     place: str
     """The path of the value in Marathon's notation, such as `/healthChecks(0)/path`."""
     field: str
-    """The path without list indexes, by which the sizes in an old and a new definition are compared."""
+    """The path without list indexes. It is used to find the corresponding size in the old definition."""
 
 
 def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
-    """Return a violation for each size in a definition that is over its limit, and larger than in `old`.
+    """Return a violation for each size in `new` that is both over its limit and larger than it was in `old`.
 
-    `old` is the stored definition, if any. For a group, only its own fields are checked, and not its contents.
+    `old` is the stored definition, if any. For a group, only its own fields are checked, and not its apps, pods or
+    subgroups.
     """
     if next(_find_overruns(new, limits), None) is None:
         return []
@@ -75,10 +77,10 @@ def find_excess(new: Limited, limits: ServerLimits, old: Limited | None = None) 
 
 
 def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """Return the violations of a changed tree.
+    """Return the limit violations of a change from the tree `old` to the tree `new`.
 
-    If a total, such as the number of apps, is too large, only that is reported. Otherwise each changed app, pod and
-    group is checked.
+    If a total, such as the number of apps, is too large, only the totals are reported. Otherwise each changed app, pod
+    and group is checked.
     """
     if new is old:
         return []
@@ -88,10 +90,10 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
 
 
 def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
-    """Return a violation if a change is too large to store in one step.
+    """Return a violation if a change creates or alters too many apps, pods or groups to store in one step.
 
-    That is so if it creates or alters too many apps and pods, or too many groups. Unchanged definitions must be the
-    same objects in both trees. Removals do not count, so that whatever is stored can always be deleted.
+    Definitions are compared by identity, so an unchanged definition must be the same object in both trees. Removals do
+    not count, so that whatever is stored can always be deleted.
     """
     changed_specs = sum(after is not None for _, after in find_touched_specs(old, new).values())
     old_dependencies = {group.id: group.dependencies for group in walk(old)}
@@ -108,7 +110,10 @@ def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violatio
 
 
 def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
-    """Return a violation if a request body has too many JSON values to decode, since decoding cannot be interrupted."""
+    """Return a violation if a request body has too many JSON values.
+
+    Decoding cannot be interrupted, so a huge body would block Marathon's event loop.
+    """
     # Estimate the number of values without decoding: each follows a comma or an opening bracket.
     values = body.count(b",") + body.count(b"[") + body.count(b"{")
     limit = field_table.REQUEST_VALUES
@@ -143,13 +148,14 @@ def find_overlong_volumes(spec: RunSpec) -> list[Violation]:
 def definition_size(item: RunSpec | JobSpec) -> int:
     """Return the size of a definition as JSON, in bytes.
 
-    The fields that scaling changes are not counted, so that a definition at or over the limit can still be scaled.
+    Scaling changes the instance count and the version. These fields are left out, so that a definition at or over the
+    size limit can still be scaled.
     """
     if isinstance(item, JobSpec):
         return len(_encode(item))
     if isinstance(item, App):
         return len(_encode(_replace(item, instances=0, version="", versionInfo=None)))
-    # A launch repeats the variables and labels of a pod for each of its containers.
+    # When a pod is launched, its variables and labels are copied to each container. Count those copies too.
     repeated = (len(item.containers) - 1) * len(_encode((item.environment, item.labels)))
     return repeated + len(_encode(_replace(item, scaling=None, version="", versionInfo=None)))
 
@@ -175,7 +181,7 @@ class _LimitedField:
 
 @cache
 def _build_limit_tree(kind: str) -> _LimitedField:
-    """Return the limit table for an app, a pod, a group or a job as a tree of fields."""
+    """Return the limits for one kind of definition ("app", "pod", "group" or "job") as a tree of fields."""
     root = _LimitedField()
     for limit, paths in field_table.LIMIT_TABLES[kind].items():
         for path in paths.split():
@@ -198,7 +204,10 @@ def _find_overruns(item: Limited, limits: ServerLimits) -> Iterator[_Measurement
 def _find_field_overruns(
     value: object, node: _LimitedField, place: str, limits: ServerLimits
 ) -> Iterator[_Measurement]:
-    """Yield the sizes over a limit in `value` and everything in it. `node` has its limits, and `place` is its path."""
+    """Yield each size over a limit in `value`, including its nested fields.
+
+    `node` has the limits for `value`, and `place` is the path of `value` in the definition.
+    """
     if isinstance(value, msgspec.Struct):
         for name, child in node.children.items():
             if content := getattr(value, name):
@@ -247,8 +256,9 @@ def _measure_combined_sizes(item: Limited) -> Iterator[_Measurement]:
 
 
 def _measure_volume_names(spec: RunSpec) -> Iterator[_Measurement]:
-    """Yield the size in bytes of the app's id plus the name of each persistent volume, whether or not it is too
-    large.
+    """Yield the length of each persistent volume's directory name, whether or not it is over the limit.
+
+    The length is the size in bytes of the app's or pod's id plus the volume's name.
     """
     if isinstance(spec, Pod):
         names = {f"/volumes({i})/name": volume.name for i, volume in enumerate(spec.volumes) if volume.persistent}
@@ -265,7 +275,8 @@ def _measure_volume_names(spec: RunSpec) -> Iterator[_Measurement]:
 def _measure_patterns(items: Iterable[RunSpec | JobSpec]) -> int:
     """Return the total length of the distinct regular expressions in these definitions.
 
-    This estimates how long a new Marathon leader blocks its event loop to compile them.
+    A newly elected Marathon leader compiles all the expressions, which blocks its event loop. The length is an estimate
+    of that work. Even a short expression has a cost, so each counts as at least `SHORTEST_PATTERN` characters.
     """
     different = {pattern for item in items for pattern in _list_patterns(item)}
     return sum(max(len(pattern), field_table.SHORTEST_PATTERN) for pattern in different)
@@ -287,10 +298,10 @@ def _list_patterns(item: RunSpec | JobSpec) -> list[str]:
 
 
 def _find_excess_in_changes(old: Group, new: Group, limits: ServerLimits) -> Iterator[Violation]:
-    """Yield the violations of each app, pod and group at or below `new` that differs from its counterpart in `old`."""
+    """Yield the violations of each changed app, pod and group in the tree `new`, compared with the tree `old`."""
     if new is old:
         return
-    # A group without a version has not been stored yet, so none of its sizes are tolerated.
+    # A group without a version has not been stored yet. So there is no old group whose excess could be tolerated.
     if new.dependencies != old.dependencies or not old.version:
         yield from _add_id_to_violations(new, find_excess(new, limits, old if old.version else None))
 
@@ -324,7 +335,8 @@ def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     """Return the amount that counts towards each limit on the whole tree, such as the number of apps."""
     specs, groups = collect_run_specs(root), list(walk(root))
     most_instances = limits.get_value(field_table.INSTANCES)
-    # An app has patterns only in its own constraints, and in those of its container's volumes.
+    # Skip apps without constraints and without a container. Only constraints have regular expressions, and only a
+    # container has volumes with constraints of their own.
     constrained = [spec for spec in specs.values() if type(spec) is not App or spec.constraints or spec.container]
     return {
         field_table.TOTAL_APPS: len(specs),
@@ -337,10 +349,10 @@ def _compute_totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
 
 
 def _estimate_dependency_pairs(groups: list[Group]) -> int:
-    """Return an upper bound for the number of pairs of apps in which one waits for the other.
+    """Return an upper bound for the number of pairs of apps in which one app depends on the other.
 
-    The pairs are not listed, which could take quadratic time. `groups` must be all groups of the tree, with parents
-    before their children.
+    Listing the pairs could take quadratic time, so they are only counted. `groups` must be all groups of the tree, with
+    parents before their children.
     """
     dependents: list[App | Group] = [group for group in groups if group.dependencies]
     dependents += [app for group in groups for app in group.apps.values() if app.dependencies]
@@ -355,7 +367,8 @@ def _estimate_dependency_pairs(groups: list[Group]) -> int:
         if group is not root:
             member_counts[parent(group.id)] += member_counts[group.id]
 
-    # Everything in a dependent waits for everything in each of its dependencies. An app's id counts as 1.
+    # A dependency between two groups makes each app in the first group wait for each app in the second, so the counts
+    # are multiplied. A single app is not in `member_counts`, and `max` counts it as 1.
     return sum(
         max(1, member_counts[item.id]) * sum(max(1, member_counts[id]) for id in item.dependencies)
         for item in dependents

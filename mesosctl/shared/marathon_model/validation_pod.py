@@ -32,7 +32,7 @@ from mesosctl.shared.marathon_model.validation import (
 _LONGEST_IDS = 202
 """The most characters that a pod's id and a container's name may have together.
 
-A task is named `<id>.instance-<UUID>.<container>.<number>`. Its directory has the same name, which may have at most 255
+A task's directory is named `<id>.instance-<UUID>.<container>.<number>`, and a directory name may have at most 255
 characters.
 """
 
@@ -40,7 +40,7 @@ characters.
 def validate_pod(pod: Pod, *, features: Collection[str] = ()) -> list[Violation]:
     """Return everything that is wrong with the pod, or an empty list if it can run.
 
-    `features` are those that Marathon's `--enable_features` turns on.
+    `features` has the values of Marathon's flag `--enable_features`.
     """
     violations = [
         *_validate_id(pod),
@@ -83,7 +83,7 @@ def _validate_gpus(pod: Pod, features: Collection[str]) -> Iterator[Violation]:
 
 
 def _validate_uniqueness(pod: Pod) -> Iterator[Violation]:
-    """Yield a violation if the pod has no container, or if it uses a name or a port twice."""
+    """Yield a violation if the pod has no container, or if the pod uses a name or a port twice."""
     if not pod.containers:
         yield Violation("/containers", "must not be empty")
 

@@ -1,8 +1,8 @@
 """Gives versions to changed apps, pods and groups, and decides whether a change restarts their instances.
 
-A version is a timestamp. Each change of the tree of groups gets a new one, and so do the apps, pods and groups that it
-changes. An app or a pod also has a "config version", which is the time of its last change other than scaling. Instances
-are up to date if they have the current config version, so scaling does not restart them.
+A version is a timestamp. Each change to the tree of groups gets a new version, which is set on the apps, pods and
+groups that changed. An app or a pod also has a "config version", which is the time of its last change other than
+scaling. An instance is up to date if it has the current config version, so scaling does not restart instances.
 """
 
 from __future__ import annotations
@@ -36,7 +36,8 @@ def parse_version(version: str) -> float:
 def next_version(now: float, last: str) -> str:
     """Return the version for the time `now`.
 
-    It is always later than `last`, even within the same millisecond or after the clock was set back.
+    The result is always later than the version `last`, even within the same millisecond or after the clock was set
+    back.
     """
     version = format_version(now)
     return version if version > last else format_version(parse_version(last) + 0.001)
@@ -55,7 +56,7 @@ def same_config(old: RunSpec, new: RunSpec) -> bool:
 
 
 def needs_restart(old: RunSpec, new: RunSpec) -> bool:
-    """Return whether the old definition's instances must be replaced, because it changed or a restart was requested."""
+    """Return whether the old instances must be replaced, because the definition changed or a restart was requested."""
     return not same_config(old, new) or config_version(old) != config_version(new)
 
 
@@ -81,11 +82,12 @@ def _normalize_config(spec: RunSpec) -> RunSpec:
 def stamp_versions(
     old: Group, new: Group, version: str, *, restart: Collection[str] = (), returned: Collection[str] = ()
 ) -> Group:
-    """Return the new tree with `version` set on everything that differs from the old tree, and on the groups above it.
+    """Return the new tree with `version` set on each changed app, pod and group, and on the groups that contain them.
 
-    `restart` has the ids of apps that count as changed even if they are not. `returned` has the ids of apps that were
-    rolled back to an earlier definition. These keep that definition's config version, so that instances which still run
-    it are not restarted.
+    `restart` has the ids of apps that must be restarted. They get a new config version even if they are unchanged.
+
+    `returned` has the ids of apps that a rollback has returned to an earlier definition. Such an app keeps the earlier
+    config version, so instances that still run the earlier definition are not restarted.
     """
     if new is old and not restart:
         return old
@@ -124,9 +126,11 @@ def _stamp_spec(
     else:
         return before
 
-    # An id that is too long for DNS gets a name with a hash. Apps from before 0.4 also keep their truncated name.
+    # An id that is too long for a DNS name is shortened, and gets a hash. Before mesosctl 0.4 such an id was only
+    # truncated. An app from that time keeps the truncated name as well, which is recorded by leaving this flag false.
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
-    # As long as the configuration stays the same, the stored definition decides whether the app may run as root.
+    # The flag `neverRoot` keeps an app's tasks from running as root. It may change only together with the
+    # configuration, so otherwise it is copied from the stored definition.
     deciding_spec = before if before is not None and same_config(before, spec) else spec
     is_never_root = isinstance(deciding_spec, App) and deciding_spec.is_never_root
     is_strategy_explicit = spec.versionInfo is not None and spec.versionInfo.statesStrategy
