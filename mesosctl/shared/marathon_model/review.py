@@ -124,26 +124,28 @@ class ChangeReview:
                     self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=changes_anything)
                 continue
 
-            outcome = compute_consequences(before, after, self._services, is_restarted=id in restarted)
+            consequences = compute_consequences(before, after, self._services, is_restarted=id in restarted)
             if after is not None:
                 first_mistake, first_warning = len(self._mistakes), len(self.warnings)
                 is_changed = classify_change(before, after) != "none"
                 self._record_notices(id, check_lost_fields(kind, raw, after), is_introduced=is_changed)
-                self._record_compared_notices(id, self._run_checks(before, old), self._run_checks(after, new), outcome)
+                self._record_compared_notices(
+                    id, self._run_checks(before, old), self._run_checks(after, new), consequences
+                )
 
                 # The consequences also list the fields that have no effect. The findings just recorded are about such
                 # fields, except for the codes in `RISKS`. Those codes warn of fields that do take effect, but are
                 # risky.
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 ineffective_fields = dict.fromkeys(finding.field for finding in findings if finding.code not in RISKS)
-                outcome = replace(outcome, without_effect=tuple(ineffective_fields))
+                consequences = replace(consequences, without_effect=tuple(ineffective_fields))
 
                 # Look for two risks to data. A new, empty volume may get clients from a virtual IP that already serves
                 # data. And an instance that moves to another host leaves its host directories behind.
-                if outcome.action != "none":
+                if consequences.action != "none":
                     data_notices = chain(volume_check.check_new_volumes(before, after), check_host_paths(after))
                     self._record_notices(id, data_notices, is_introduced=True)
-            self._consequences.append(outcome)
+            self._consequences.append(consequences)
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
         """Record the mistakes, warnings and consequences of creating or replacing a job.
@@ -161,9 +163,9 @@ class ChangeReview:
             ):
                 yield notice._replace(field=job_field(after, notice.field))
 
-        outcome = Consequences(after.id, "job", _job_action(before, after))
-        self._record_compared_notices(after.id, notices(before), notices(after), outcome)
-        self._consequences.append(outcome)
+        consequences = Consequences(after.id, "job", _job_action(before, after))
+        self._record_compared_notices(after.id, notices(before), notices(after), consequences)
+        self._consequences.append(consequences)
 
     def build_verdict(self) -> Verdict:
         """Return everything that was recorded, without duplicates. A refused change has no consequences."""
@@ -212,7 +214,7 @@ class ChangeReview:
             findings.append(notice.to_finding(id))
 
     def _record_compared_notices(
-        self, id: str, before: Iterable[Notice], after: Iterable[Notice], outcome: Consequences
+        self, id: str, before: Iterable[Notice], after: Iterable[Notice], consequences: Consequences
     ) -> None:
         """Record the notices about a new definition (`after`) by comparing them with the old definition's (`before`).
 
@@ -221,8 +223,8 @@ class ChangeReview:
         old_keys = set(map(_make_comparison_key, before))
         for notice in after:
             is_new = _make_comparison_key(notice) not in old_keys
-            if is_new and outcome.urls.lost and notice.field.startswith("/labels"):
-                notice = _escalate_for_lost_url(notice, outcome)
+            if is_new and consequences.urls.lost and notice.field.startswith("/labels"):
+                notice = _escalate_for_lost_url(notice, consequences)
             findings = self._mistakes if is_new and notice.is_mistake else self.warnings
             findings.append(notice.to_finding(id))
 
@@ -235,14 +237,16 @@ def _make_comparison_key(notice: Notice) -> tuple[str, str]:
     return re.sub(r"\([0-9]+\)", "", notice.field), notice.message
 
 
-def _escalate_for_lost_url(notice: Notice, outcome: Consequences) -> Notice:
+def _escalate_for_lost_url(notice: Notice, consequences: Consequences) -> Notice:
     """Turn a notice about a label into a mistake, because the same change takes a URL out of service.
 
     A new label without effect is usually harmless, but here it may be why the URL disappears. The returned notice names
     that URL in its message.
     """
     code = notice.code if notice.is_mistake else Code.NOT_SERVED
-    return notice._replace(code=code, message=f"{notice.message}; {outcome.urls.lost[0]} would no longer be served")
+    return notice._replace(
+        code=code, message=f"{notice.message}; {consequences.urls.lost[0]} would no longer be served"
+    )
 
 
 def _list_definitions(edit: Edit) -> Iterator[tuple[str, tuple[Kind, dict[str, Any]]]]:

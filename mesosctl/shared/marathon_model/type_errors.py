@@ -128,7 +128,9 @@ def _list_choices(steps: Sequence[str]) -> list[str]:
     # Reduce the path to field names within one definition. Skip list indexes, and the `apps`, `pods` and `groups` of
     # any enclosing group.
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
-    return list(dict.fromkeys(word for form in _get_form_types() for word in _find_literals(form, names)))
+    return list(
+        dict.fromkeys(word for definition_type in _get_form_types() for word in _find_literals(definition_type, names))
+    )
 
 
 @cache
@@ -136,19 +138,19 @@ def _get_form_types() -> tuple[types.Type, ...]:
     return types.multi_type_info((AppForm, Pod, JobSpec, JobSchedule))
 
 
-def _find_literals(form: types.Type, names: Sequence[str]) -> Iterator[str]:
+def _find_literals(type_info: types.Type, names: Sequence[str]) -> Iterator[str]:
     """Yield the `Literal` values that a nested field accepts.
 
     `names` is the path to that field, starting from the type that `type_info` describes.
     """
-    if isinstance(form, types.UnionType):
-        for alternative in form.types:
+    if isinstance(type_info, types.UnionType):
+        for alternative in type_info.types:
             yield from _find_literals(alternative, names)
-    elif isinstance(form, types.VarTupleType):
-        yield from _find_literals(form.item_type, names)
-    elif isinstance(form, types.LiteralType) and not names:
-        yield from map(str, form.values)
-    elif isinstance(form, types.StructType) and names:
-        for field in form.fields:
+    elif isinstance(type_info, types.VarTupleType):
+        yield from _find_literals(type_info.item_type, names)
+    elif isinstance(type_info, types.LiteralType) and not names:
+        yield from map(str, type_info.values)
+    elif isinstance(type_info, types.StructType) and names:
+        for field in type_info.fields:
             if field.name == names[0]:
                 yield from _find_literals(field.type, names[1:])

@@ -510,7 +510,7 @@ def _validate_unique(items: Sequence[Hashable], path: str, message: str) -> Iter
 
 
 def validate_group(
-    root: Group, before: Group | None = None, existing: Callable[[RunSpec], VolumeSizes] = defined_sizes
+    root: Group, before: Group | None = None, get_volume_sizes: Callable[[RunSpec], VolumeSizes] = defined_sizes
 ) -> list[Violation]:
     """Return everything that is wrong with the tree as a whole: duplicate ids and dependency cycles.
 
@@ -527,7 +527,7 @@ def validate_group(
         for id, spec in collect_run_specs(root).items():
             is_changed = id in old and spec is not old[id]
             if is_changed and old[id].resident:
-                violations.extend(volume_violations(old[id], spec, existing(old[id])))
+                violations.extend(volume_violations(old[id], spec, get_volume_sizes(old[id])))
     return violations
 
 
