@@ -1,22 +1,24 @@
 """The agent's trash, which keeps the data of destroyed persistent volumes for a while, so that it can be restored.
 
-Each "entry" of the trash has a small record, and its data stays on the disk where the volume was:
+The trash has one "entry" for each destroyed volume. An entry consists of a small record file and the volume's data. The
+data stays on the disk where the volume was. Mesos has two kinds of additional disks: a PATH disk is a directory that
+several volumes share, and a MOUNT disk is a file system that one volume occupies as a whole.
 
-    WORK_DIR/volumes/trash/ID.STATE     the record; the suffix is its `EntryState`
-    DISK/volumes/trash/ID/              the data; DISK is the work directory, or the root of a PATH disk
-    MOUNT/.trash-ID/                    the data, if the volume was a whole file system (a MOUNT disk)
-
-In the last case the data is "inside" the volume's own directory, and the record has the flag `inside`.
+    WORK_DIR/volumes/trash/ID.STATE     the record; the suffix is the `EntryState`
+    DISK/volumes/trash/ID/              the data; DISK is the agent's work directory, or the root of a PATH disk
+    MOUNT/.trash-ID/                    the data on a MOUNT disk, where it has to stay inside the volume's directory
 
 Data is only renamed, never copied. The record is written before each step, so that a restarted agent can finish any
-step that a crash has interrupted. Earlier releases ignore these files.
+step that a crash has interrupted. After a downgrade, an agent that has no trash yet simply ignores these files.
 
-Data is restored through a "claim", which is a prefix of a persistence id. The next volume on the same disk whose id
-begins with that prefix starts with the entry's data. For a MOUNT disk this is the only way, because no other volume
-can be created on such a disk while it holds trash.
+To restore data, an operator gives the entry a "claim", which is the prefix of a volume's id (its persistence id). If
+the claim is `db#data#`, the next volume on that disk with an id such as `db#data#1` starts with the entry's data. On a
+MOUNT disk that holds trash, a volume can be created only if it matches the claim.
 
-Data from another host is imported in the same way. It is "received" into an entry that only the agent's user can reach,
-and restored once it is complete. `volume_keeper.py` decides when each of these steps happens.
+The trash also serves to import data from another host. The data is first written into a new entry, which only the
+agent's user can reach. When the data is complete, the entry is restored like any other.
+
+`volume_keeper.py` decides when each of these steps happens.
 """
 
 from __future__ import annotations
@@ -50,7 +52,8 @@ _INSIDE_PREFIX = ".trash-"
 _RECEIVING_SECONDS = 7 * 86400.0
 """How long imported data may take to arrive.
 
-If the agent is configured to keep no trash, the data that an import replaces is still kept for this long.
+A completed import moves the volume's old data to the trash. If the agent is configured to keep no trash, that old data
+is nevertheless kept for this long.
 """
 
 
@@ -75,7 +78,8 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     expires: float = field(name="expires")
     """When the entry is deleted.
 
-    This time is fixed when the volume is destroyed, so that a shorter `--volume_retention` deletes no existing entry.
+    This time is fixed when the volume is destroyed. Lowering `--volume_retention` later does not affect existing
+    entries.
     """
     inside: bool = field(name="inside", default=False)
     """The volume was a whole file system, so the data stays in a hidden folder inside the volume's directory."""
@@ -105,8 +109,9 @@ class Entry:
     def inbox(self) -> Path:
         """The directory into which imported data is written.
 
-        The import may give this directory any owner and mode, so its parent must keep other users out. That is the
-        folder `trash`. A MOUNT disk has no such folder, so there the inbox is one level below `path`.
+        The import may give the inbox any owner and mode, so the inbox needs a private parent folder that keeps other
+        users out. Normally the parent is the private folder `trash`. A MOUNT disk has no such folder, so `path` serves
+        as the private parent, and the inbox is a subfolder of `path`.
         """
         return self.path / self.path.name if self.record.inside else self.path
 
@@ -133,6 +138,7 @@ class Trash:
         self._work_dir = work_dir
         self._records_folder = Path(work_dir, TRASH)
         self._now = now
+        # Spare disk space that is released when a record must be written to a full disk.
         self._reserve = Reserve(work_dir)
         self._erasing = threading.Lock()
         self._entries = {entry.id: entry for entry in self._read_entries()}
@@ -143,7 +149,11 @@ class Trash:
         return sorted(selected, key=lambda entry: (bool(entry.record.claim), entry.record.trashed))
 
     def list_disposable(self) -> list[Entry]:
-        """Return the entries that could be deleted to free space, because their volume is certainly destroyed."""
+        """Return the entries that may be deleted to free space.
+
+        An entry in the state MOVING is normally left out, because its volume may turn out not to be destroyed after
+        all. A stuck entry is included, because its volume is known to be destroyed.
+        """
         return [
             entry
             for entry in self.list_entries(EntryState.MOVING, EntryState.KEPT)
@@ -159,7 +169,10 @@ class Trash:
         return self._add(volume, retention, EntryState.MOVING)
 
     def begin_import(self, volume: Resource) -> Entry:
-        """Create an entry whose `inbox` takes imported data for an existing volume. An earlier import is abandoned."""
+        """Create an entry that will receive imported data for an existing volume.
+
+        The caller writes the data into the entry's `inbox`. An unfinished import for the same volume is abandoned.
+        """
         for earlier in self.list_entries(EntryState.RECEIVING):
             if earlier.origin == volume_path(self._work_dir, volume):
                 self.mark_for_deletion(earlier)
@@ -179,7 +192,7 @@ class Trash:
         self._change_state(entry, EntryState.KEPT)
 
     def abandon_imports(self, live: Iterable[Resource]) -> None:
-        """Abandon the imports for volumes that are not among the `live` ones any more."""
+        """Abandon the imports whose volume no longer exists. `existing_volumes` are the agent's current volumes."""
         ids = {persistence_id(volume) for volume in live}
         for entry in self.list_entries(EntryState.RECEIVING):
             if persistence_id(entry.record.volume) not in ids:
@@ -201,8 +214,9 @@ class Trash:
         self.erase(entry)
 
     def move_to_trash(self, entry: Entry) -> None:
-        """Move the data of a destroyed volume to the trash. If there is none, or the entry has already expired, delete
-        it.
+        """Move the data of a destroyed volume to the trash.
+
+        If the volume has no data, or the entry has already expired, the volume and the entry are deleted instead.
         """
         if entry.record.expires <= self._now() or not (has_data(entry.origin) or has_data(entry.path)):
             self.purge(entry)
@@ -218,9 +232,9 @@ class Trash:
         self._change_state(entry, EntryState.KEPT)
 
     def claim(self, entry: Entry, prefix: str) -> None:
-        """Let the next volume on the entry's disk whose id begins with `prefix` start with the entry's data.
+        """Reserve the entry's data for the next volume on the same disk whose id begins with `prefix`.
 
-        Any other entry on that disk loses its claim if it has the same prefix.
+        A prefix selects only one entry on each disk, so the same claim is removed from any other entry there.
         """
         for other in self.list_entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
@@ -253,8 +267,9 @@ class Trash:
         return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
 
     def find_blocking_entry(self, volume: Resource) -> Entry | None:
-        """Return an entry whose data lies in the directory of a new volume but is not meant for that volume, or
-        None.
+        """Return the entry that prevents a new volume from being created, or None.
+
+        An entry prevents that if its data lies in the new volume's directory, and is not claimed for this volume.
         """
         path, claimed = volume_path(self._work_dir, volume), self.find_claimed_entry(volume)
         return next(
@@ -278,7 +293,11 @@ class Trash:
         return [entry for entry in moving + inside if entry.record.expires > self._now()]
 
     def restore_claimed_data(self, volume: Resource) -> None:
-        """Move the data that is claimed for an existing volume into it, and delete expired entries in its directory."""
+        """If an entry is claimed for this volume, move the entry's data into the volume.
+
+        Also delete any expired or half-deleted entry whose data still lies in the volume's directory, so that the new
+        volume does not contain old data.
+        """
         if claimed := self.find_claimed_entry(volume):
             self._move_out(claimed, volume_path(self._work_dir, volume))
 
@@ -289,21 +308,27 @@ class Trash:
                 self.purge(entry)
 
     def repair_records(self, live: Iterable[Resource]) -> None:
-        """Correct the records that an interrupted step has left behind. `live` are the volumes in the checkpoint."""
+        """Correct the records that an interrupted step has left behind.
+
+        `existing_volumes` are the volumes that exist according to the agent's checkpoint, the state that it keeps on
+        disk.
+        """
         paths = {volume_path(self._work_dir, volume) for volume in live}
         for entry in self.list_entries(EntryState.MOVING):
             if entry.origin not in paths:
                 continue
+            # The entry says that the volume is being destroyed, but a volume exists in that directory.
             if entry.path.exists() and not entry.record.inside:
-                # A restore has moved this data out of the volume, to make way for other data.
+                # The data did reach the trash: a restore has moved it out of the volume, to make way for other data.
                 self._change_state(entry, EntryState.KEPT)
             else:
-                # The volume was not destroyed after all, or an earlier release has given its disk to a new volume.
+                # The volume was not destroyed after all. Or an agent of an older release, which knows no trash, has
+                # given the disk to a new volume.
                 self.discard_entry(entry)
 
         for entry in self.list_entries(EntryState.KEPT):
-            # Forget an entry whose data is gone. But if its parent folder is missing too, the disk may just not be
-            # mounted.
+            # Forget an entry whose data is gone. But keep the entry if the trash folder is missing too, because the
+            # disk may just not be mounted.
             if not entry.record.inside and entry.path.parent.exists() and not entry.path.exists():
                 self.discard_entry(entry)
 
@@ -314,7 +339,7 @@ class Trash:
         """
         if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
-            # The root of a file system stays, and so does any other trash in it.
+            # The root of a file system cannot be deleted, so it is only emptied. Trash folders in it are kept.
             paths = _list_content(entry.origin) if entry.record.inside else [entry.origin]
             for path in paths:
                 delete_tree(path)
@@ -330,6 +355,9 @@ class Trash:
             self._entries.pop(entry.id, None)
 
     def purge(self, entry: Entry) -> None:
+        """Delete an entry with all of its data, including any data that is still in the destroyed volume's
+        directory.
+        """
         self.mark_for_deletion(entry)
         self.erase(entry)
 
@@ -407,9 +435,10 @@ def is_trash(path: Path) -> bool:
 
 
 def _require_trash_folder(path: Path) -> Path:
-    """Return the path of a trash folder on a MOUNT disk, or raise OSError if it is not the one the agent created.
+    """Return `path` if it is a trash folder that the agent has created on a MOUNT disk. Otherwise raise OSError.
 
-    The user of the last task owns the root of the disk, and could have replaced the folder.
+    The check is needed because the root of the disk belongs to the user of the last task, who could have replaced the
+    folder.
     """
     if path.is_symlink() or not is_trash(path):
         raise NotADirectoryError(f"{path} is not the directory that this agent created")

@@ -46,10 +46,12 @@ class _Level:
 
 
 def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Collection[str] = ()) -> Iterator[TreeEntry]:
-    """Yield everything below `root`, each directory after its contents. `skip` names children of `root` to leave out.
+    """Yield everything below `root`, each directory after its contents.
 
-    Mount points, and entries that vanish during the walk, are left out. `on_error` is called for any other entry that
-    cannot be read. Raises OSError if `root` cannot be read, or if a directory is moved while the walk is inside it.
+    `skip` has the names of direct children of `root` to leave out. Mount points are left out too, and so are entries
+    that vanish during the walk. `on_error` is called for any other entry that cannot be read.
+
+    Raises OSError if `root` cannot be read, or if a directory is moved while the walk is inside that directory.
     """
     levels = [_open_level(os.fspath(root), parent=None)]
     try:
@@ -136,7 +138,7 @@ def _open_level(name: str, parent: int | None) -> _Level:
 
 
 def _descend(levels: list[_Level], name: str, mount: str) -> None:
-    """Enter a subdirectory of the last level, unless it is a mount point."""
+    """Enter the subdirectory `name` of the current directory, unless the subdirectory is on another mount."""
     child = _open_level(name, levels[-1].descriptor)
     if _mount_of(child) != mount:
         _close(child)
@@ -148,12 +150,12 @@ def _descend(levels: list[_Level], name: str, mount: str) -> None:
 
 
 def _ascend(levels: list[_Level]) -> int:
-    """Leave the last level, and return a descriptor of its parent, which is reopened if it had been closed."""
+    """Leave the current directory, and return a descriptor of its parent. A parent that was closed is reopened."""
     parent, child = levels[-2:]
     if parent.descriptor is None:
         parent.descriptor = os.open("..", _AS_DIRECTORY, dir_fd=child.descriptor)
-        # Check that this is still the same parent. A task could move the directory, and so lead the walk out of its
-        # tree.
+        # Check that ".." is still the same parent. By moving the directory, a task could otherwise lead the walk out of
+        # the tree.
         if not os.path.samestat(os.fstat(parent.descriptor), parent.status):
             raise OSError(f"the directory {child.name} was moved while it was being read")
 
@@ -162,10 +164,10 @@ def _ascend(levels: list[_Level]) -> int:
 
 
 def _mount_of(level: _Level) -> str:
-    """Return a value that identifies the mount that a directory is on.
+    """Return a value that identifies the mount on which a directory lies.
 
-    This is the kernel's mount id. The device number is only a fallback, because a bind mount can have the same device
-    number as its surroundings.
+    The value is the kernel's mount id. The device number is only a fallback, because a bind mount can have the same
+    device number as the directory around it.
     """
     with suppress(OSError), open(f"/proc/self/fdinfo/{level.descriptor}", encoding="ascii") as details:
         for line in details:

@@ -1,7 +1,8 @@
-"""Sends an agent's status updates reliably: in order for each task, and again until the scheduler acknowledges them.
+"""Sends the status updates of an agent's tasks in order, and repeats each until the scheduler acknowledges it.
 
-Only the oldest unacknowledged update of a task is sent. It is repeated after 10 s, 20 s and so on, up to 10 min (as in
-Apache Mesos' src/slave/constants.hpp). This module does no I/O. It sends an update by calling the function `forward`.
+For each task, only the oldest unacknowledged update is sent. That update is repeated after 10 s, 20 s and so on, up to
+10 min (as in Apache Mesos' src/slave/constants.hpp). This module does no I/O. It sends an update by calling the
+function `forward`.
 """
 
 from __future__ import annotations
@@ -19,7 +20,10 @@ RETRY_FIRST_SECONDS = 10.0
 RETRY_LAST_SECONDS = 600.0
 
 Forward = Callable[[FrameworkID, TaskStatus, TaskStatus], None]
-"""Called with the framework, the update to send, and the newest one of the same task."""
+"""Sends an update to the master.
+
+The arguments are the framework's id, the update to send, and the task's newest update, which gives its current state.
+"""
 Key = tuple[str, str]
 """A framework id and a task id."""
 
@@ -48,12 +52,16 @@ class StatusUpdates:
         self._paused = True
 
     def is_new(self, framework_id: FrameworkID, status: TaskStatus) -> bool:
-        """Check that an update is neither a duplicate nor comes after a terminal update of its task."""
+        """Return False if an update is a duplicate, or if its task has already had a terminal update. Otherwise
+        True.
+        """
         stream = self._streams.get((framework_id.value, status.task_id.value))
         return stream is None or not (stream.ended or status.uuid in stream.seen)
 
     def add(self, framework_id: FrameworkID, status: TaskStatus) -> bool:
-        """Add an update, whose `uuid` is set. Returns False if it is not new."""
+        """Queue an update for sending. Its `uuid` must be set. Returns False, and drops the update, if it is not
+        new.
+        """
         assert status.uuid is not None
         if not self.is_new(framework_id, status):
             return False
@@ -67,7 +75,10 @@ class StatusUpdates:
         return True
 
     def recover(self, framework_id: FrameworkID, statuses: Sequence[TaskStatus], acknowledged: Set[bytes]) -> None:
-        """Restore the updates of one task from the previous agent's checkpoint. Call this only while paused."""
+        """Restore the updates of one task from what the agent had stored on disk before it restarted.
+
+        `acknowledged` has the uuids of the updates that need not be sent again. Call this only while paused.
+        """
         waiting = [status for status in statuses if status.uuid not in acknowledged]
         ended = any(status.state in TERMINAL for status in statuses)
         is_completed = ended and not waiting
@@ -77,14 +88,15 @@ class StatusUpdates:
             self._streams[key] = _Stream(framework_id, deque(waiting), seen, ended)
 
     def awaits(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> bool:
-        """Check whether this update is the one whose acknowledgement its task is waiting for."""
+        """Check whether the update with this `uuid` is the task's oldest unacknowledged update."""
         stream = self._streams.get((framework_id.value, task_id.value))
         return stream is not None and bool(stream.waiting) and stream.waiting[0].uuid == uuid
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> TaskStatus | None:
-        """Remove an acknowledged update, send the task's next one, and return the removed one.
+        """Remove an acknowledged update and return it. The task's next update is sent.
 
-        Returns None, and does nothing, if the task is not waiting for this acknowledgement, as with a late duplicate.
+        Returns None, and does nothing, if the task is not waiting for this acknowledgement. That happens when a
+        duplicate acknowledgement arrives late.
         """
         if not self.awaits(framework_id, task_id, uuid):
             return None

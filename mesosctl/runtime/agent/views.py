@@ -1,8 +1,10 @@
 """Builds the JSON of an agent's `/state`, `/containers` and `/monitor/statistics`, and its metrics.
 
-These endpoints are older than Mesos' operator API, and their field names are those of Apache Mesos. The handlers in
-`endpoints.py` call these functions. A "view" is such a piece of JSON. `Later(view, items)` is a list to whose items
-`view` is applied only while the response is being written.
+The field names are those that Apache Mesos uses in these endpoints. The HTTP handlers in `endpoints.py` call these
+functions. A function whose name ends in `_view` returns one part of a response.
+
+`LazyList(view, items)` stands for a long list. It calls `view` on each item only while the response is being written,
+so that a large response does not block the agent.
 """
 
 from __future__ import annotations
@@ -38,10 +40,11 @@ def state_view(
 ) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
-    `flags` is what `/flags` shows, or None if the caller may not see the flags. `started` is the agent's start time.
-    `listed(view, items)` builds a list of executors: `map_at_once` does so now, and `Later` while the response is being
-    written.
+    `flags` are the agent's command-line flags, or None if the caller may not see them. `started` is the agent's start
+    time. `make_list(view, executors)` builds each list of executors. The default builds an ordinary list. Pass
+    `LazyList` to put that work off until the response is written.
     """
+    # `checkpointed` has the dynamic reservations and persistent volumes, which the agent stores on disk.
     total = apply_checkpointed(agent.info.resources, agent.checkpointed)  # with dynamic reservations and volumes
     used = _sum_allocated(agent)
     reserved = total.reservations()
@@ -144,7 +147,10 @@ def _task_view(task: TaskRecord, executor: ExecutorRecord) -> Json:
 
 
 async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> Later[Measured]:
-    """Return the list for `/containers`: the running containers that the caller may see, with their resource usage."""
+    """Return the list for `/containers`: the running containers that the caller may see, with their resource usage.
+
+    `usage` is the function that measures the containers. `permit` holds the caller's rights.
+    """
 
     def view(measured: Measured) -> Json:
         executor, _ = measured
@@ -189,7 +195,8 @@ def collect_agent_metrics(agent: Agent, uptime: float) -> dict[str, float]:
         "executors_terminating": _count(executors, ExecutorState.TERMINATING),
     }
 
-    # The metrics of live states are current numbers. Those of terminal states count since the agent has started.
+    # For a live state, the metric is the number of tasks that are in that state now. For a terminal state, it is the
+    # number of tasks that have reached that state since the agent started.
     states = [task.state for executor in executors for task in executor.tasks()]
     for name in _LIVE_STATES:
         metrics[f"tasks_{name}"] = float(states.count(TaskState[f"TASK_{name.upper()}"]))

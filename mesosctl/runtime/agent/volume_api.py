@@ -1,19 +1,19 @@
-"""The agent's HTTP routes for listing persistent volumes, and for restoring or deleting those in its trash.
+"""The agent's HTTP routes for listing persistent volumes, and for restoring or deleting the volumes in its trash.
 
 The trash (`trash.py`) keeps the data of each destroyed volume for a while, as an "entry".
 
     GET  /volumes[?measure=true]    the volumes and the entries of the trash, optionally with their sizes
-    GET  /set-aside                 the volumes that cannot be used, and the resources that the agent lacks
+    GET  /set-aside                 the volumes that cannot be used, and resources that are held but do not exist
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
     POST /trash/purge       {"entry": ID}
     POST /trash/receive     {"volume": PERSISTENCE_ID}, answered with {"entry": ID, "path": DIRECTORY}
 
-To import data into a volume, a client posts `receive`, writes the data to that directory on the host, and then
-restores the entry.
+To import data into a volume, a client posts to `/trash/receive`, and writes the data to the returned directory on the
+host. The client then restores the returned entry into the volume.
 
-Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
-one, and `create_volumes` to put data into one. A `Permit` applies them to one caller. `amend_audit_entry` names a
-request's target in the audit log, and a `Refusal` becomes an HTTP error.
+The routes obey Mesos' access control lists. A caller needs `view_roles` to see a volume, `destroy_volumes` to remove a
+volume's data, and `create_volumes` to put data into a volume. A `Permit` checks these rights for one caller. A raised
+`Refusal` becomes an HTTP error response.
 """
 
 from __future__ import annotations
@@ -71,7 +71,11 @@ class Restore(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class VolumeApi:
-    """The handlers of the routes. `headroom` is the fraction of each disk that the garbage collector keeps free."""
+    """The handlers of the routes.
+
+    `keeper` manages the directories of the volumes, and the trash. `headroom` is the fraction of each disk that the
+    agent's garbage collector keeps free, if necessary by deleting trash before it expires.
+    """
 
     def __init__(self, agent: Agent, keeper: VolumeKeeper, headroom: float) -> None:
         self._agent = agent
@@ -88,9 +92,10 @@ class VolumeApi:
         ]
 
     async def _handle_list(self, request: web.Request) -> Json:
-        """Return the volumes, the entries of the trash, and the entries that were deleted early to free a disk.
+        """Return the volumes, the entries of the trash, and the entries that were deleted early to free disk space.
 
-        The caller sees only those of the roles that it may view. With `measure=true`, their sizes are measured too.
+        The lists contain only items whose role the caller may view. With `measure=true`, the size of each volume and
+        entry is measured too.
         """
         permit = permit_of(request)
         volumes = [volume for volume in self._list_volumes() if permit.allows("view_roles", role_of(volume))]
@@ -123,8 +128,9 @@ class VolumeApi:
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed, "deleted_early": evicted}
 
     def _handle_set_aside(self, request: web.Request) -> SetAsideItems:
-        """Return the volumes that cannot be used, and the resources of which tasks and reservations hold more than
-        exists.
+        """Return the volumes that cannot be used, and the resources that the agent is short of.
+
+        For example, the agent is short of memory if its tasks and reservations hold 8 GB but the machine has only 6 GB.
         """
         permit = permit_of(request)
         volumes = (
@@ -152,7 +158,8 @@ class VolumeApi:
             raise Refusal(409, f"The entry '{entry.id}' is still being received")
 
         if call.claim:
-            permit.require("create_volumes")  # the role of the next volume is not known
+            # The volume does not exist yet, so its role is unknown and cannot be checked.
+            permit.require("create_volumes")
             with _reporting_failure():
                 self._keeper.trash.claim(entry, call.claim)
             return web.json_response({})
@@ -181,7 +188,8 @@ class VolumeApi:
         entry = self._get_entry(call.entry, permit)
         with _reporting_failure():
             self._keeper.trash.mark_for_deletion(entry)
-            # After a timeout the thread goes on deleting. The entry is no longer listed in any case.
+            # After a timeout the thread goes on deleting. The request still succeeds, because the entry is already
+            # marked for deletion and is no longer listed.
             with suppress(TimeoutError):
                 await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _DISK_WORK_TIMEOUT_SECONDS)
         return web.json_response({})
@@ -190,7 +198,10 @@ class VolumeApi:
         return [entry for entry in self._keeper.trash.list_entries(EntryState.KEPT) if entry.path.exists()]
 
     def _get_entry(self, id: str, permit: Permit) -> Entry:
-        """Return the entry with this id. Raises Refusal if there is none, or if the caller may not take its data."""
+        """Return the entry with this id.
+
+        Raises Refusal if there is no such entry, or if the caller may not destroy the volume that the entry came from.
+        """
         entries = self._list_kept_entries() + self._keeper.trash.list_entries(EntryState.RECEIVING)
         entry = next((entry for entry in entries if entry.id == id), None)
         if entry is None:
@@ -199,13 +210,16 @@ class VolumeApi:
         return entry
 
     def _check_restore_target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
-        """Return the volume that a call names. Raises Refusal unless the entry's data can safely be put into it.
+        """Return the volume into which the request wants to restore an entry. Raises Refusal if that is not safe.
 
-        The volume must be on the same disk, not be in use, and be empty unless the call says `replace`.
+        The volume must be on the same disk as the entry, and must not be in use. It must also be empty, unless the
+        request sets `replace`.
         """
         volume = self._get_writable_volume(call.volume, permit)
         path = self._path(volume)
-        if entry.record.inside:  # the old volume was a whole file system, and the data is still on it
+        # If the old volume was a whole file system, the data is still inside the old volume's directory (`origin`). The
+        # new volume must then have the same directory.
+        if entry.record.inside:
             is_on_its_disk = entry.origin == path
         else:
             is_on_its_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
@@ -239,7 +253,8 @@ class VolumeApi:
     def _find_executors_using(self, volume: Resource) -> list[str]:
         """Return the ids of the executors that use a volume.
 
-        A command executor counts even after its task has ended, until all processes of its container have exited.
+        A command executor runs a single task, and that task's volumes are mounted in its container. Such an executor
+        still uses the volumes after the task has ended, until all processes of the container have exited.
         """
         executor_ids = []
         for _, executor in self._agent.registry.executors():
@@ -274,11 +289,17 @@ class VolumeApi:
         }
 
     def _room_view(self, path: Path, *, has_own_disk: bool, is_young: bool) -> Json:
-        """Return the JSON fields that say how much more the disk of `path` can fill before its trash is deleted early.
+        """Return the JSON fields that tell how close the trash on the disk of `path` is to being deleted early.
 
-        Trash is "young" during its first day, and is then deleted only from a full disk. For an existing volume,
-        `is_young` is True, because its data would be young trash if the volume were destroyed now. The values are None
-        if the garbage collector never deletes trash from that disk, or if the disk cannot be measured.
+            trash_room            the bytes that can be written before trash is deleted to restore the headroom
+            young_trash_room      the bytes that can be written before the disk is full; None unless `is_young`
+            room_until_filling    the bytes that can be written before the disk comes close to its headroom
+            trash_limit           the fraction of the disk that may be in use before trash is deleted
+
+        Trash is "young" during its first day, and young trash is deleted only from a full disk. For an existing volume,
+        `is_young` is True, because its data would be young trash if the volume were destroyed now.
+
+        All values are None if the collector never deletes trash from the disk, or if the disk cannot be measured.
         """
         with suppress(OSError):
             if self._headroom and not has_own_disk and not path.is_mount():

@@ -1,13 +1,16 @@
 """Creates, destroys and restores the persistent volumes of an agent.
 
 The data of a destroyed volume is moved to the trash (`trash.py`), where it is an "entry". This module deletes an entry
-when it expires, or when the garbage collector needs the space. To restore an entry, an operator gives it a "claim": the
-next volume whose id begins with that prefix starts with the entry's data.
+when it expires, or when the agent's garbage collector needs the space. To restore an entry, an operator gives it a
+"claim", which is the prefix of a volume's id. The next volume whose id has that prefix starts with the entry's data.
 
-When the master changes the volumes, the agent calls three methods, each with its resources `before` the change and
-`now`. `record_destroyed` records which volumes will be destroyed, and `prepare` creates the new ones. Then the agent
-writes its checkpoint, and `finish_changes` moves the data. This order lets a restarted agent finish an interrupted
-change.
+When the master changes the volumes, the agent takes the following steps. Each method gets the agent's resources from
+`before` and `after` the change. This order lets a restarted agent finish an interrupted change.
+
+1. `record_destroyed` records which volumes will be destroyed.
+2. `prepare` creates the new volumes.
+3. The agent writes the new resources to its checkpoint, the state that it keeps on disk.
+4. `finish_changes` moves the data into and out of the trash.
 """
 
 from __future__ import annotations
@@ -35,15 +38,15 @@ from mesosctl.runtime.protocol.resources import Resource
 log = logging.getLogger(__name__)
 
 CREATED = f"{META}/volumes.created"
-"""The file that records when each volume was created, by its directory. The times are only shown to operators."""
+"""The file that maps each volume's directory to its creation time. The times are only shown to operators."""
 _SWEEP_SECONDS = 5.0
 
 
 class VolumeKeeper:
     """Manages the directories of an agent's volumes, and its trash.
 
-    The methods raise OSError, unless they say otherwise. They accept any resources, and ignore those that are not
-    persistent volumes.
+    The methods raise OSError, unless their docstring says otherwise. They accept resources of any kind, and ignore all
+    but persistent volumes.
     """
 
     def __init__(self, work_dir: str, retention: float, now: Callable[[], float]) -> None:
@@ -51,6 +54,7 @@ class VolumeKeeper:
         self.work_dir = work_dir
         self.retention = retention
         self.trash = Trash(work_dir, now)
+        # The record of the entries that were deleted before they expired, to free disk space.
         self.evictions = Evictions(work_dir, now)
         self.created: dict[str, float] = {}
         self._now = now
@@ -66,16 +70,17 @@ class VolumeKeeper:
     def record_destroyed(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
         known, staying = self._index_volumes(before), self._index_volumes(now)
-        # If writing the last checkpoint failed, the volumes that were recorded as destroyed at that time still exist.
+        # If the last checkpoint could not be written, the trash has entries for volumes that were never destroyed.
+        # Remove those entries.
         self.trash.repair_records(known.values())
         for identity, volume in known.items():
             if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.record_destruction(volume, self.retention)
 
     def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
-        """Create the directories of the volumes, and return the volumes for which that fails.
+        """Create the directories of the volumes, and return the volumes that could not be created.
 
-        Call this after `record_destroyed`. It raises no exception.
+        Call this after `record_destroyed`. This method raises no exception.
         """
         known = self._index_volumes(before)
         unusable: list[UnusableVolume] = []
@@ -96,7 +101,8 @@ class VolumeKeeper:
             raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
 
         path.parent.mkdir(parents=True, exist_ok=True)
-        # If data in the trash is claimed for a new volume, that data will become its directory instead.
+        # If an entry of the trash is claimed for a new volume, `finish_changes` will rename the entry's directory to
+        # `path`. So `path` must not be created here.
         if not (is_new and self.trash.find_claimed_entry(volume)):
             path.mkdir(exist_ok=True)
 
@@ -122,7 +128,8 @@ class VolumeKeeper:
                 self.trash.restore_claimed_data(volume)
             except (OSError, ValueError) as error:
                 log.error("Cannot prepare the persistent volume %s: %s", path, error)
-            with suppress(OSError, ValueError):  # `prepare` reports it
+            # An error is not logged here, because `prepare` reports it.
+            with suppress(OSError, ValueError):
                 self._create(volume, is_new=False)
 
         if volumes.keys() != known.keys():
@@ -131,8 +138,8 @@ class VolumeKeeper:
     def restore(self, entry: Entry, volume: Resource) -> None:
         """Put an entry's data into an existing volume on the same disk. The volume's old data is moved to the trash."""
         self.trash.claim(entry, persistence_id(volume))
-        # The old data is kept even if the retention is 0. It is then kept for as long as the restored entry was meant
-        # to last.
+        # The volume's old data is kept even if the agent's retention is 0. In that case the old data gets the same
+        # lifetime that the restored entry had.
         retention = self.retention or entry.record.expires - entry.record.trashed
         try:
             self.trash.move_to_trash(self.trash.record_destruction(volume, retention))
@@ -150,19 +157,20 @@ class VolumeKeeper:
     async def sweep(self) -> None:
         """Delete the entries of the trash that have expired. If one cannot be deleted, the next sweep tries again."""
         for entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
-            # The entry may have been restored while an earlier one was being deleted.
+            # Check again, because the entry may have been restored while this loop waited for the previous deletion.
             if entry in self.trash.list_entries(EntryState.PURGING) + self.trash.list_expired():
                 with skip_on_failure(log, f"delete {entry.path}"):
                     self.trash.mark_for_deletion(entry)
                     await asyncio.to_thread(self.trash.erase, entry)
 
     async def list_places(self) -> set[Path]:
+        """Return the folders that hold trash, so that the garbage collector can watch the free space there."""
         return {_get_parent_folder(entry) for entry in self._list_entries_on_shared_disks()}
 
     async def list_garbage(self, kind: Kind) -> list[Garbage]:
-        """List the entries of the trash that the garbage collector may delete (see `garbage.py`).
+        """Return the entries of one `kind` that the garbage collector may delete when a disk fills up.
 
-        An entry that is less than a day old may be deleted only from a full disk.
+        An entry that is less than a day old may be deleted only if the disk is completely full.
         """
         return [
             Garbage(
@@ -178,15 +186,19 @@ class VolumeKeeper:
         ]
 
     def _list_entries_on_shared_disks(self) -> list[Entry]:
-        """Return the entries whose space others could use.
+        """Return the deletable entries on disks that other volumes or tasks write to as well.
 
-        Entries on a MOUNT disk (`record.inside`) are left out, because nothing else writes to such a disk.
+        An entry on a MOUNT disk (`record.inside`) is left out. Such a disk belongs to one volume as a whole, so
+        deleting the entry would free space for nobody.
         """
         entries = self.trash.list_entries(EntryState.PURGING) + self.trash.list_disposable()
         return [entry for entry in entries if not entry.record.inside]
 
     async def _evict(self, entry: Entry, kind: Kind) -> None:
-        """Delete an entry early because the garbage collector needs its space, and record that for operators."""
+        """Delete an entry before it expires, because the garbage collector needs the space.
+
+        The deletion is recorded in `evictions`, so that operators can see why the entry is gone.
+        """
         # The entry may have been restored or claimed since it was listed.
         if entry not in self._list_entries_on_shared_disks() or _get_garbage_kind(entry) is not kind:
             return
@@ -201,9 +213,10 @@ class VolumeKeeper:
                 self.evictions.record_eviction(entry)
 
     def _index_volumes(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
-        """Return the volumes among the resources, by their directory and persistence id.
+        """Return the volumes among the resources, keyed by their directory and persistence id.
 
-        The directory alone would not do, because successive volumes on a MOUNT disk all have the same directory.
+        The directory alone does not identify a volume. A volume on a MOUNT disk occupies the whole disk, so every
+        volume that is ever created there has the same directory.
         """
         return {
             (volume_path(self.work_dir, volume), persistence_id(volume)): volume
@@ -212,7 +225,9 @@ class VolumeKeeper:
         }
 
     def _record_creation_times(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
-        """Store the current time for the `new` volumes, and drop the times of those that are no longer `live`."""
+        """Store the current time for the `new` volumes, and forget the times of all volumes that are not in
+        `existing`.
+        """
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
         with suppress(OSError):
@@ -220,15 +235,18 @@ class VolumeKeeper:
 
 
 def _get_garbage_kind(entry: Entry) -> Kind:
-    # An entry that is already marked for deletion counts as the cheapest kind.
+    """Return the kind of garbage that an entry is. The collector deletes the least valuable kinds first."""
+    # An entry that is already marked for deletion is worthless, so it gets the least valuable kind.
     if entry.state is EntryState.PURGING:
         return Kind.CACHED_FILE
+    # `WAITING_DATA` is the most valuable kind: an operator has asked to restore this data.
     return Kind.WAITING_DATA if entry.record.claim else Kind.TRASH
 
 
 def _get_parent_folder(entry: Entry) -> Path:
-    """Return the folder that holds an entry's data, by which the garbage collector finds its file system.
+    """Return the folder that holds an entry's data. The garbage collector watches this folder's file system.
 
-    The root of the disk would not do, because the folder `volumes` may be a file system of its own.
+    The root of the disk cannot be used for that, because the folder `volumes` may be a separate file system. If the
+    entry is stuck, its data could not be moved and is still in the volume's directory (`origin`).
     """
     return (entry.origin if entry.is_stuck else entry.path).parent

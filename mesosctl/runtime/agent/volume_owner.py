@@ -20,17 +20,18 @@ from mesosctl.runtime.protocol.resources import Resource, Volume
 log = logging.getLogger(__name__)
 
 _RAN_AS_ROOT = "trusted.mesosctl.ran-as-root"
-"""An extended attribute that marks a volume whose last task ran as root. Tasks cannot set it.
+"""An extended attribute that marks a volume whose last task ran as root. Tasks cannot set this attribute.
 
-It is needed because such a task leaves files behind that belong to root, without changing the owner of the volume's
-directory.
+Normally the owner of the volume's directory shows who used the volume last. But a task that runs as root leaves root's
+files behind while the directory keeps its old owner. Without the mark, those files would not be given to the next user.
 """
 
 
 def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[Ids]) -> None:
-    """Make the volumes of a container writable for its users, before it starts. Raises OSError and ValueError.
+    """Make the volumes of a container writable for its users, before the container starts.
 
-    A shared or read-only volume keeps its owner, and the users are only granted access.
+    Each of `users` is a uid and a gid. A shared or read-only volume keeps its owner, and the users are only granted
+    access. Raises OSError and ValueError.
     """
     for resource in filter(is_volume, resources):
         volume = require_volume_path(work_dir, resource)
@@ -43,9 +44,10 @@ def give_volumes(work_dir: str, resources: Iterable[Resource], users: Sequence[I
 
 
 def give_volume(volume: Path, users: Sequence[Ids]) -> None:
-    """Give a volume to the first of a task's users who is not root, unless one of those users owns it already.
+    """Make one of a task's users the owner of a volume and of its files.
 
-    If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
+    The new owner is the first user who is not root. Nothing changes if one of the unprivileged users already owns the
+    volume. If the task runs only as root, who can write anyway, the volume is merely marked with `_RAN_AS_ROOT`. Raises
     OSError.
     """
     unprivileged = [user for user in users if user.uid != ROOT.uid]
@@ -68,12 +70,13 @@ def _ran_as_root(volume: Path) -> bool:
 
 
 def _transfer_ownership(volume: Path, previous: int, user: Ids) -> None:
-    """Give the files of a volume from the uid `previous` to `user`.
+    """Give the files of a volume from `previous_uid` to `user`.
 
     The volume's own directory is changed last, so that the next launch completes a transfer that was interrupted.
     """
     log.info("Giving the volume %s of uid %d to uid %d", volume, previous, user.uid)
-    # A MOUNT disk holds the agent's trash, which must keep its owner.
+    # A volume that is a whole disk may contain the agent's trash, which is the data of destroyed volumes. The trash
+    # must keep its owner.
     trash = [child.name for child in volume.iterdir() if is_trash(child)]
     for entry in walk_tree(volume.resolve(), _raise, skip=trash):
         _transfer_entry(entry.parent, entry.name, previous, user)
@@ -83,11 +86,11 @@ def _transfer_ownership(volume: Path, previous: int, user: Ids) -> None:
 
 
 def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
-    """Give one file to `user` if it belongs to `previous`. If `previous` is root, do so whoever owns the file.
+    """Give one file to `user`, if the file belongs to the volume's previous user.
 
-    A program that ran as root may have given files to its worker accounts, so all files change hands then. If
-    `previous` is another user, files with a different owner are left alone, because they could be hard links to files
-    of the host.
+    Files of other owners are left alone, because they could be hard links to files of the host. The exception is a
+    previous user of root: all files are then given to `user`, because a program that ran as root may have given files
+    to its worker accounts.
     """
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:

@@ -1,8 +1,11 @@
 """Finds the directories of persistent volumes, and makes them available to tasks.
 
-As in Apache Mesos (src/slave/paths.cpp), a volume is the directory `volumes/roles/ROLE/ID` below the agent's work
-directory, or below the root of its PATH disk. A volume on a MOUNT disk is that whole disk. A task on the host gets a
-symbolic link to the volume in its sandbox, and a Docker container gets a bind mount.
+As in Apache Mesos (src/slave/paths.cpp), a volume is normally the directory `volumes/roles/ROLE/ID` below the agent's
+work directory. An agent can also have two kinds of additional disks. On a PATH disk, volumes have the same path below
+the root of that disk. A MOUNT disk is a file system that one volume occupies as a whole.
+
+A task that runs directly on the host gets a symbolic link to the volume in its sandbox. A Docker container gets a bind
+mount.
 """
 
 from __future__ import annotations
@@ -42,11 +45,15 @@ def volume_key(volume: Resource) -> tuple[str, str]:
 
 
 def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, str]]) -> tuple[Resource, ...]:
-    """Return the agent's checkpointed resources without the volumes with these keys. Their reservations are kept."""
+    """Return the agent's checkpointed resources, minus the volumes whose `volume_key` is in `keys`.
+
+    The checkpointed resources are those that the agent stores on disk: dynamic reservations and persistent volumes. The
+    reservation of a removed volume is kept.
+    """
     remaining: list[Resource] = []
     for resource in resources:
         if is_volume(resource) and volume_key(resource) in keys:
-            # Keep the disk space under the volume if it is dynamically reserved. Other space is not checkpointed.
+            # Replace the volume by the disk space that it occupied, but only if that space is dynamically reserved.
             disk_space = Resources.from_messages([resource]).without_volumes()
             remaining += disk_space.select_checkpointed().to_messages()
         else:
@@ -55,7 +62,7 @@ def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, s
 
 
 def is_whole_disk(disk: Resource) -> bool:
-    """Check whether a resource is a MOUNT disk, which a volume occupies as a whole."""
+    """Check whether a resource is a MOUNT disk, or a volume on such a disk."""
     source = disk.disk.source if disk.disk else None
     return bool(source and source.type is _Source.Type.MOUNT and source.mount and source.mount.root)
 
@@ -116,9 +123,9 @@ def make_volume_binds(work_dir: str, sandbox: str, resources: Iterable[Resource]
 
 
 def close_volume(volume: Path) -> None:
-    """Remove the permissions of "others" from a volume. Its owner, its group and users in its ACL keep theirs.
+    """Remove the permissions of "others" from a volume's directory, like `chmod o=`. Raises OSError.
 
-    Raises OSError.
+    The owner, the group and the users in the directory's ACL keep their permissions.
     """
     volume.chmod(stat.S_IMODE(volume.stat().st_mode) & ~stat.S_IRWXO)
 

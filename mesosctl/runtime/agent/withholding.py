@@ -1,8 +1,10 @@
 """Tells the master not to offer resources that the agent has, but cannot give to a task right now.
 
-These "withheld" resources are ports on which another program listens, MOUNT disks that still hold the data of a
-destroyed volume (the trash), and everything on a host that is shutting down. Frameworks then place their next tasks
-elsewhere. The same report also tells the master whether Docker is down.
+The agent "withholds" three kinds of resources. It withholds a port on which another program listens. It withholds a
+MOUNT disk (a file system for a single volume) while the data of a destroyed volume is still kept there, in the trash.
+And it withholds everything while the host is shutting down.
+
+Frameworks then place their next tasks elsewhere. The agent's report to the master also says whether Docker is down.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ class Withholding:
     def __init__(
         self, agent: Agent, master: MasterLink, volumes: VolumeKeeper, ip: str, engine: EngineWatch | None
     ) -> None:
-        """`engine` is None if the agent does not use Docker."""
+        """`engine` watches whether the Docker engine is up. It is None if the agent does not use Docker."""
         self._agent = agent
         self._master = master
         self._volumes = volumes
@@ -52,8 +54,10 @@ class Withholding:
     async def require_free_ports(self, executor: ExecutorRecord) -> None:
         """Raise LaunchError if a program already listens on one of the ports of a container that is about to start.
 
-        That program would answer the task's health checks in the task's place. The agent then withholds all of its
-        ports that have a listener, except the ports of its other tasks.
+        If the container started anyway, that program would answer the task's health checks in the task's place.
+
+        To prevent more failed launches, the agent also withholds every one of its ports that has a listener. Ports that
+        are assigned to other tasks are not withheld.
         """
         ports = _ports_of(executor.resources())
         if not ports or not await asyncio.to_thread(any_is_bound, ports):
@@ -76,9 +80,10 @@ class Withholding:
         raise LaunchError(f"Port {min(occupied)} is already in use by {program}")
 
     def on_volumes_changed(self) -> None:
-        """Report to the master after volumes have changed, even if the same resources are withheld as before.
+        """Send a report to the master after volumes have changed, even if the report is the same as before.
 
-        The master stops offering a MOUNT disk as soon as its volume is destroyed, and waits for this report.
+        When a volume on a MOUNT disk is destroyed, the master stops offering that disk until the agent's next report.
+        So an agent with such a disk must always report.
         """
         if any(map(is_whole_disk, self._agent.info.resources)):
             self._master.withhold(self._compute_withheld())
@@ -89,8 +94,9 @@ class Withholding:
     async def run(self) -> None:
         """Regularly stop withholding the ports and disks that have become free. Never returns.
 
-        This loop has a second job. An agent whose machine was shrunk overstates its resources while tasks hold them
-        (see `capacity.py`). Once they are released, the loop makes the agent register again with less.
+        The loop has a second job, for a machine that has lost memory or CPUs. Its agent claims more resources than it
+        has, as long as tasks and reservations still hold the old amounts (see `capacity.py`). When they hold less, the
+        loop lowers the claim, and the agent registers again to tell the master.
         """
         while True:
             if self._agent.master and self._agent.release_claims():
