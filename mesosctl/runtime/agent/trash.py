@@ -191,11 +191,11 @@ class Trash:
             delete_tree(entry.inbox)
         self._change_state(entry, EntryState.KEPT)
 
-    def abandon_imports(self, live: Iterable[Resource]) -> None:
+    def abandon_imports(self, existing_volumes: Iterable[Resource]) -> None:
         """Abandon the imports whose volume no longer exists. `existing_volumes` are the agent's current volumes."""
-        ids = {persistence_id(volume) for volume in live}
+        existing_ids = {persistence_id(volume) for volume in existing_volumes}
         for entry in self.list_entries(EntryState.RECEIVING):
-            if persistence_id(entry.record.volume) not in ids:
+            if persistence_id(entry.record.volume) not in existing_ids:
                 self.mark_for_deletion(entry)
 
     def _add(self, volume: Resource, retention: float, state: EntryState) -> Entry:
@@ -307,15 +307,15 @@ class Trash:
             if is_due_for_deletion and is_in_origin and entry.origin == volume_path(self._work_dir, volume):
                 self.purge(entry)
 
-    def repair_records(self, live: Iterable[Resource]) -> None:
+    def repair_records(self, existing_volumes: Iterable[Resource]) -> None:
         """Correct the records that an interrupted step has left behind.
 
         `existing_volumes` are the volumes that exist according to the agent's checkpoint, the state that it keeps on
         disk.
         """
-        paths = {volume_path(self._work_dir, volume) for volume in live}
+        existing_paths = {volume_path(self._work_dir, volume) for volume in existing_volumes}
         for entry in self.list_entries(EntryState.MOVING):
-            if entry.origin not in paths:
+            if entry.origin not in existing_paths:
                 continue
             # The entry says that the volume is being destroyed, but a volume exists in that directory.
             if entry.path.exists() and not entry.record.inside:

@@ -86,14 +86,14 @@ def walk_tree(root: Path | str, on_error: Callable[[OSError], None], skip: Colle
 def measure_tree(root: Path | str) -> Amount:
     """Return the bytes and inodes that the contents of a directory take up. Hard links count once. Raises OSError."""
     size = inodes = 0
-    linked: set[tuple[int, int]] = set()
+    seen_hard_links: set[tuple[int, int]] = set()
     for entry in walk_tree(root, on_error=lambda error: None):
         if not entry.is_directory:
             identity = entry.status.st_dev, entry.status.st_ino
-            if identity in linked:
+            if identity in seen_hard_links:
                 continue
             if entry.status.st_nlink > 1:
-                linked.add(identity)
+                seen_hard_links.add(identity)
             size += entry.status.st_blocks * _BYTES_PER_BLOCK
         inodes += 1
     return Amount(size, inodes)

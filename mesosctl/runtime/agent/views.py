@@ -36,7 +36,11 @@ _SCALARS = ("cpus", "mem", "disk", "gpus")
 
 
 def state_view(
-    agent: Agent, address: ServerAddress, flags: Mapping[str, str] | None, started: float, listed: Listed = map_at_once
+    agent: Agent,
+    address: ServerAddress,
+    flags: Mapping[str, str] | None,
+    started: float,
+    make_list: Listed = map_at_once,
 ) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
@@ -45,7 +49,7 @@ def state_view(
     `LazyList` to put that work off until the response is written.
     """
     # `checkpointed` has the dynamic reservations and persistent volumes, which the agent stores on disk.
-    total = apply_checkpointed(agent.info.resources, agent.checkpointed)  # with dynamic reservations and volumes
+    total = apply_checkpointed(agent.info.resources, agent.checkpointed)
     used = _sum_allocated(agent)
     reserved = total.reservations()
 
@@ -64,9 +68,9 @@ def state_view(
         "unreserved_resources_allocated": summarize_resources(used.select_unreserved()),
         "resource_providers": [],
         "attributes": attributes_view(agent.info.attributes),
-        "frameworks": [_framework_view(framework, listed) for framework in agent.registry.frameworks.values()],
+        "frameworks": [_framework_view(framework, make_list) for framework in agent.registry.frameworks.values()],
         "completed_frameworks": [
-            _framework_view(framework, listed) for framework in agent.registry.completed_frameworks.values()
+            _framework_view(framework, make_list) for framework in agent.registry.completed_frameworks.values()
         ],
     }
 
@@ -79,7 +83,7 @@ def state_view(
     return view
 
 
-def _framework_view(framework: FrameworkRecord, listed: Listed) -> Json:
+def _framework_view(framework: FrameworkRecord, make_list: Listed) -> Json:
     """Return a framework as JSON. Executors whose container is gone are shown as completed."""
     info = framework.info
     live = [executor for executor in framework.executors.values() if executor.state is not ExecutorState.TERMINATED]
@@ -92,8 +96,8 @@ def _framework_view(framework: FrameworkRecord, listed: Listed) -> Json:
         "failover_timeout": info.failover_timeout,
         "checkpoint": info.checkpoint,
         "hostname": info.hostname or "",
-        "executors": listed(_executor_view, live),
-        "completed_executors": listed(_executor_view, (*ended, *framework.completed)),
+        "executors": make_list(_executor_view, live),
+        "completed_executors": make_list(_executor_view, (*ended, *framework.completed)),
     }
 
     if info.roles:
@@ -212,9 +216,8 @@ def collect_agent_metrics(agent: Agent, uptime: float) -> dict[str, float]:
             f"{name}_used": allocated,
             f"{name}_percent": allocated / capacity if capacity else 0.0,
         }
-        metrics |= {
-            f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")
-        }  # nothing is oversubscribed
+        # The agent does not oversubscribe, so it has no revocable resources.
+        metrics |= {f"{name}_revocable_{what}": 0.0 for what in ("total", "used", "percent")}
 
     return {f"slave/{name}": value for name, value in metrics.items()}
 

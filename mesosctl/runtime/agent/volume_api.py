@@ -138,8 +138,8 @@ class VolumeApi:
             for unusable in self._agent.set_aside
             if permit.allows("view_roles", role_of(unusable.volume))
         )
-        lacking = find_shortfalls(self._agent.real_resources, Resources.from_messages(self._agent.info.resources))
-        return SetAsideItems((*volumes, *lacking))
+        shortfalls = find_shortfalls(self._agent.real_resources, Resources.from_messages(self._agent.info.resources))
+        return SetAsideItems((*volumes, *shortfalls))
 
     async def _handle_restore(self, request: web.Request) -> web.Response:
         """Put an entry's data into an existing volume, or claim the data for a volume that will be created.
@@ -333,9 +333,9 @@ def _get_creator(volume: Resource) -> str | None:
     return volume.disk.persistence.principal if volume.disk and volume.disk.persistence else None
 
 
-async def _read_call(request: web.Request, call: type[T]) -> T:
+async def _read_call(request: web.Request, body_type: type[T]) -> T:
     try:
-        return msgspec.json.decode(await request.read(), type=call)
+        return msgspec.json.decode(await request.read(), type=body_type)
     except (msgspec.MsgspecError, UnicodeDecodeError) as error:
         raise Refusal(400, f"Failed to parse the request: {error}") from None
 

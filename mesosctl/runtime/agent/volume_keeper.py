@@ -67,26 +67,26 @@ class VolumeKeeper:
         self.trash.repair_records(volumes)
         self.finish_changes(volumes, volumes)
 
-    def record_destroyed(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+    def record_destroyed(self, before: Iterable[Resource], after: Iterable[Resource]) -> None:
         """Record which volumes are about to be destroyed. Call this before the checkpoint forgets them."""
-        known, staying = self._index_volumes(before), self._index_volumes(now)
+        old_volumes, new_volumes = self._index_volumes(before), self._index_volumes(after)
         # If the last checkpoint could not be written, the trash has entries for volumes that were never destroyed.
         # Remove those entries.
-        self.trash.repair_records(known.values())
-        for identity, volume in known.items():
-            if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
+        self.trash.repair_records(old_volumes.values())
+        for identity, volume in old_volumes.items():
+            if identity not in new_volumes and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.record_destruction(volume, self.retention)
 
-    def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
+    def prepare(self, before: Iterable[Resource], after: Iterable[Resource]) -> list[UnusableVolume]:
         """Create the directories of the volumes, and return the volumes that could not be created.
 
         Call this after `record_destroyed`. This method raises no exception.
         """
-        known = self._index_volumes(before)
+        old_volumes = self._index_volumes(before)
         unusable: list[UnusableVolume] = []
-        for identity, volume in self._index_volumes(now).items():
+        for identity, volume in self._index_volumes(after).items():
             try:
-                self._create(volume, is_new=identity not in known)
+                self._create(volume, is_new=identity not in old_volumes)
             except (OSError, ValueError) as error:
                 log.error("Setting the persistent volume %s aside: %s", persistence_id(volume), error)
                 unusable.append(UnusableVolume(volume, str(error)))
@@ -106,12 +106,12 @@ class VolumeKeeper:
         if not (is_new and self.trash.find_claimed_entry(volume)):
             path.mkdir(exist_ok=True)
 
-    def finish_changes(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+    def finish_changes(self, before: Iterable[Resource], after: Iterable[Resource]) -> None:
         """Move the destroyed volumes to the trash, and give new volumes the data that is claimed for them.
 
         Failures are only logged, so that one volume does not hold up the others.
         """
-        known, volumes = self._index_volumes(before), self._index_volumes(now)
+        old_volumes, volumes = self._index_volumes(before), self._index_volumes(after)
         for entry in self.trash.list_entries(EntryState.MOVING):
             try:
                 self.trash.move_to_trash(entry)
@@ -132,8 +132,8 @@ class VolumeKeeper:
             with suppress(OSError, ValueError):
                 self._create(volume, is_new=False)
 
-        if volumes.keys() != known.keys():
-            self._record_creation_times(volumes.keys() - known.keys(), volumes)
+        if volumes.keys() != old_volumes.keys():
+            self._record_creation_times(volumes.keys() - old_volumes.keys(), volumes)
 
     def restore(self, entry: Entry, volume: Resource) -> None:
         """Put an entry's data into an existing volume on the same disk. The volume's old data is moved to the trash."""
@@ -224,12 +224,12 @@ class VolumeKeeper:
             if is_volume(volume)
         }
 
-    def _record_creation_times(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
+    def _record_creation_times(self, new: Iterable[tuple[Path, str]], existing: Iterable[tuple[Path, str]]) -> None:
         """Store the current time for the `new` volumes, and forget the times of all volumes that are not in
         `existing`.
         """
         times = self.created | {str(path): self._now() for path, _ in new}
-        self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
+        self.created = {str(path): times[str(path)] for path, _ in existing if str(path) in times}
         with suppress(OSError):
             write_durably(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
 

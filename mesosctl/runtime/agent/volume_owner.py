@@ -56,9 +56,9 @@ def give_volume(volume: Path, users: Sequence[Ids]) -> None:
             os.setxattr(volume, _RAN_AS_ROOT, b"")
         return
 
-    previous = ROOT.uid if _ran_as_root(volume) else volume.stat().st_uid
-    if all(user.uid != previous for user in unprivileged):
-        _transfer_ownership(volume, previous, unprivileged[0])
+    previous_uid = ROOT.uid if _ran_as_root(volume) else volume.stat().st_uid
+    if all(user.uid != previous_uid for user in unprivileged):
+        _transfer_ownership(volume, previous_uid, unprivileged[0])
 
 
 def _ran_as_root(volume: Path) -> bool:
@@ -69,23 +69,23 @@ def _ran_as_root(volume: Path) -> bool:
     return True
 
 
-def _transfer_ownership(volume: Path, previous: int, user: Ids) -> None:
+def _transfer_ownership(volume: Path, previous_uid: int, user: Ids) -> None:
     """Give the files of a volume from `previous_uid` to `user`.
 
     The volume's own directory is changed last, so that the next launch completes a transfer that was interrupted.
     """
-    log.info("Giving the volume %s of uid %d to uid %d", volume, previous, user.uid)
+    log.info("Giving the volume %s of uid %d to uid %d", volume, previous_uid, user.uid)
     # A volume that is a whole disk may contain the agent's trash, which is the data of destroyed volumes. The trash
     # must keep its owner.
     trash = [child.name for child in volume.iterdir() if is_trash(child)]
     for entry in walk_tree(volume.resolve(), _raise, skip=trash):
-        _transfer_entry(entry.parent, entry.name, previous, user)
+        _transfer_entry(entry.parent, entry.name, previous_uid, user)
     os.chown(volume, *user)
     with suppress(OSError):
         os.removexattr(volume, _RAN_AS_ROOT)
 
 
-def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
+def _transfer_entry(folder: int, name: str, previous_uid: int, user: Ids) -> None:
     """Give one file to `user`, if the file belongs to the volume's previous user.
 
     Files of other owners are left alone, because they could be hard links to files of the host. The exception is a
@@ -95,7 +95,7 @@ def _transfer_entry(folder: int, name: str, previous: int, user: Ids) -> None:
     descriptor = os.open(name, os.O_PATH | os.O_NOFOLLOW, dir_fd=folder)
     try:
         owner = os.fstat(descriptor).st_uid
-        if owner != user.uid and previous in (owner, ROOT.uid):
+        if owner != user.uid and previous_uid in (owner, ROOT.uid):
             # Going through the descriptor changes the very file that was checked, even if it is a symbolic link.
             os.chown(f"/proc/self/fd/{descriptor}", *user)
     finally:

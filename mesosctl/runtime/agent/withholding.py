@@ -64,16 +64,16 @@ class Withholding:
             return
 
         await asyncio.sleep(_CLOSING_SECONDS)
-        listening = await self._find_listeners()
-        if not (occupied := ports & listening.keys()):
+        listeners_by_port = await self._find_listeners()
+        if not (occupied := ports & listeners_by_port.keys()):
             return
 
         others = (other for _, other in self._agent.registry.executors() if other is not executor)
         ports_of_others = _ports_of(resource for other in others for resource in other.resources())
-        self._withheld_ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - ports_of_others
+        self._withheld_ports |= (_ports_of(self._agent.info.resources) & listeners_by_port.keys()) - ports_of_others
         self._report_if_changed()
 
-        program = await asyncio.to_thread(describe_listener, listening[min(occupied)])
+        program = await asyncio.to_thread(describe_listener, listeners_by_port[min(occupied)])
         log.warning(
             "Not offering %d ports that are in use, such as %d by %s", len(self._withheld_ports), min(occupied), program
         )
