@@ -1,7 +1,9 @@
 """The records that the Mesos master's allocator keeps for each framework and each agent.
 
-A `FrameworkAccount` says which offers a framework wants, and an `AgentAccount` which resources of an agent are free and
-who uses the others. When a framework declines an offer, it sets a *filter*: for some time it is not offered the same or
+A `FrameworkAccount` says which offers a framework wants. An `AgentAccount` says which resources of an agent are free,
+and which frameworks hold the rest.
+
+When a framework declines an offer, it sets a *filter*. For some time, the framework is then not offered the same or
 fewer resources of that agent in that role.
 """
 
@@ -24,26 +26,29 @@ _Capability = FrameworkInfo.Capability.Type
 
 
 class Filter(NamedTuple):
-    """Resources that a framework does not want to be offered, in whole or in part, until a monotonic time."""
+    """Declined resources. Neither they nor a part of them is offered again before `until`, a monotonic time."""
 
     until: float
     resources: Resources
 
 
 class _AgentFilters:
-    """The filters of one framework for one agent and role, and a cached result of applying them."""
+    """The filters of one framework for one agent and role, and a cached result of applying them.
+
+    The result that is cached is "the filters cover everything that the framework could get from this agent".
+    """
 
     __slots__ = ("filters", "seen", "seen_until")
 
     def __init__(self) -> None:
         self.filters: list[Filter] = []
         self.seen: Resources | None = None
-        """The agent's `free` resources at the last time that the filters covered everything the framework could get.
+        """The agent's `free` resources when the result was cached, or None if nothing is cached.
 
-        `Resources` are immutable, so if `free` is still this same object, nothing has changed.
+        `Resources` are immutable. So if `free` is still this same object, the free resources have not changed.
         """
         self.seen_until = 0.0
-        """When the first of the filters expires, and with it the result cached in `seen`."""
+        """When the cached result expires. That is when the first of the filters expires."""
 
 
 class FrameworkAccount:
@@ -52,21 +57,24 @@ class FrameworkAccount:
     def __init__(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints, active: bool) -> None:
         self.active = active
         self.suppressed: set[str] = set()
-        """The roles in which it has asked not to get offers."""
+        """The roles in which the framework has asked not to get offers."""
         self.agents: set[str] = set()
-        """The ids of the agents on which it has resources."""
+        """The ids of the agents on which the framework holds resources."""
         self._refusals: dict[str, dict[str, _AgentFilters]] = {}
-        """Its filters, by role and agent id."""
+        """The framework's filters, by role and agent id."""
         self.update(info, suppressed, constraints)
 
     def update(self, info: FrameworkInfo, suppressed: Iterable[str], constraints: Constraints) -> None:
         """Replace the framework's roles, capabilities, constraints and minimum offer sizes.
 
-        Filters are dropped for the roles that it has left and for those that are no longer suppressed.
+        The filters of a role are dropped if the framework has left the role, or no longer suppresses it.
         """
         self._constraints = constraints
         self._excluded: dict[tuple[str, str], tuple[AgentInfo, bool]] = {}
-        """Whether the constraints exclude an agent, by role and agent id, with the AgentInfo that was tested."""
+        """A cache of whether the constraints exclude an agent, by role and agent id.
+
+        Each result is stored with the AgentInfo that was tested, and is valid only for that AgentInfo.
+        """
 
         self._capabilities = {capability.type for capability in info.capabilities}
         if _Capability.MULTI_ROLE in self._capabilities:
@@ -87,13 +95,13 @@ class FrameworkAccount:
         revived_roles = previously_suppressed - self.suppressed
         self.drop_role_filters(left_roles | revived_roles)
 
-        # With other capabilities the framework may be able to use more, so the cached results are out of date.
+        # The capabilities may have changed, so that the framework can use more resources. Drop the cached results.
         for agents in self._refusals.values():
             for refusals in agents.values():
                 refusals.seen = None
 
     def select_roles(self, roles: Iterable[str]) -> frozenset[str]:
-        """Return those of `roles` that the framework has, or all its roles if `roles` is empty."""
+        """Return the roles in `roles` that the framework has. If `roles` is empty, return all the framework's roles."""
         requested = frozenset(roles)
         return self.roles & requested if requested else self.roles
 
@@ -133,7 +141,7 @@ class FrameworkAccount:
         self._refusals.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(refused)
 
     def count_filters(self, now: float) -> Iterator[tuple[str, int]]:
-        """Yield each role that has filters, with the number of them that have not expired."""
+        """Yield each role that has filters, with the number of its unexpired filters."""
         for role, agents in self._refusals.items():
             yield role, sum(refusal.until > now for refusals in agents.values() for refusal in refusals.filters)
 
@@ -149,7 +157,7 @@ class FrameworkAccount:
         return any(refused.resources.contains(resources) for refused in refusals.filters)
 
     def cache_refusal(self, role: str, agent: AgentAccount) -> None:
-        """Remember that the filters cover everything that the framework could get of an agent.
+        """Remember that the filters cover everything that the framework could get from an agent.
 
         Later allocation cycles then skip the agent cheaply, until its free resources change or a filter expires.
         """
@@ -169,7 +177,7 @@ class FrameworkAccount:
             self._refusals.pop(role, None)
 
     def drop_agent_filters(self, agent_id: str) -> None:
-        """Drop the filters for an agent, and the cached results of the offer constraints for it."""
+        """Drop the filters for an agent. Also forget whether the offer constraints exclude the agent."""
         for role in self._constraints:
             self._excluded.pop((role, agent_id), None)
         for agents in self._refusals.values():
@@ -178,16 +186,17 @@ class FrameworkAccount:
 
 @dataclass
 class AgentAccount:
-    """An agent's resources: all of them, those that frameworks hold, and the `free` ones that can be offered."""
+    """An agent's resources: the `total`, the part that is `used` by frameworks, and the `free` part."""
 
     id: str
     info: AgentInfo
     total: Resources
     active: bool = True
     used: dict[str, Resources] = field(default_factory=dict)
-    """The offered and used resources, with `allocation_info`, by framework id.
+    """The resources that are offered to each framework or used by it, by framework id.
 
-    This may include frameworks that the allocator does not know yet.
+    Their `allocation_info` tells in which role they are held. The ids may include frameworks that the allocator does
+    not know yet.
     """
     withheld: Withheld = field(default_factory=Withheld)
     """The resources that the agent has asked the master not to offer for now."""
@@ -206,8 +215,9 @@ class AgentAccount:
         self.gpus = bool(self.total.select_by_name("gpus"))
 
     def compute_unused(self) -> Resources:
-        """Return the resources that no framework holds, and all shared volumes, since these can always be used
-        again.
+        """Return the resources that no framework holds, plus all shared volumes.
+
+        A shared volume can be offered again while it is in use.
         """
         shared = self.total.select_shared()
         unused = self.total - shared
@@ -216,7 +226,7 @@ class AgentAccount:
         return unused + shared
 
     def take(self, framework_id: str, resources: Resources) -> None:
-        """Give free resources, which have `allocation_info`, to a framework."""
+        """Give free resources to a framework. They must already have the role in their `allocation_info`."""
         self.used[framework_id] = self.used.get(framework_id, Resources()) + resources
         # Shared volumes stay free.
         self.free -= resources.filter(lambda kind: kind.shared is None).to_unallocated()

@@ -1,4 +1,4 @@
-"""Evaluates offer constraints, by which a framework asks the Mesos master to offer it only certain agents.
+"""Evaluates offer constraints. A framework sets them to ask the Mesos master to offer it only certain agents.
 
 A constraint tests an agent's attribute, host name, region or zone. For each of its roles, a framework may give groups
 of constraints. An agent is offered in that role if it meets all the constraints of at least one group, or if the role
@@ -57,7 +57,7 @@ def compile_constraints(constraints: OfferConstraints | None, regex_size: int) -
 
 
 def excludes(constraints: Constraints, role: str, info: AgentInfo) -> bool:
-    """Check whether the role has constraints and the agent meets none of their groups."""
+    """Check whether the role's constraints exclude the agent: the role has groups, and the agent meets no group."""
     groups = constraints.get(role)
     return groups is not None and not any(all(test(info) for test in group) for group in groups)
 
@@ -69,7 +69,7 @@ def _compile_constraint(constraint: AttributeConstraint, regex_size: int) -> _Te
 
 
 def _compile_selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _Value]:
-    """Return a function that gets from an agent the value which a constraint tests."""
+    """Return a function that takes an agent's info and returns the value to test, such as its zone."""
     if (name := selector.attribute_name) is not None:
         return lambda info: next((attribute for attribute in info.attributes if attribute.name == name), None)
     match selector.pseudoattribute_type:

@@ -1,14 +1,17 @@
 """One cycle of the Mesos master's allocator, which gives the free resources of some agents to frameworks.
 
+A role's quota consists of *guarantees*, the least that the role should get, and *limits*, the most that it may get.
+Quota applies only to *open* resources: scalars, such as CPUs and memory, that are neither reserved nor revocable.
+
 `Allocator.allocate` runs the cycle in two stages, agent by agent:
 
-1. `meet_guarantees` serves the roles that have less than their quota guarantees.
-2. `share_out` gives the rest to the frameworks in the order of fairness. It keeps each role within its quota limits,
-   and holds back what unmet guarantees still need.
+1. `meet_guarantees` serves the roles that have less than their guarantees.
+2. `share_out` gives the rest to the frameworks in the order of fairness. It keeps each role within its limits, and
+   holds back the resources that are still needed for unmet guarantees.
 
-If possible, one framework gets all the resources of an agent. Both stages respect a framework's capabilities, its
-minimum offer size, and its *filters*, which cover resources that it has recently declined. Quota restricts only *open*
-resources, which are the unreserved, non-revocable scalars.
+If possible, one framework gets all the resources of an agent. Both stages respect a framework's capabilities, minimum
+offer size and *filters*. A filter covers resources that the framework has recently declined, so that they are not
+offered to it again.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ _REGION = FrameworkInfo.Capability.Type.REGION_AWARE
 
 
 class Turn(NamedTuple):
-    """A framework whose turn it is, and the most that it may get of an agent."""
+    """A framework that is next to be served in a role. `available` is the most that it may get from the agent."""
 
     role: str
     framework_id: str
@@ -56,10 +59,10 @@ class Cycle:
         """The shared volumes that this cycle has given out, by agent id. Each is given out only once in a cycle."""
 
     def meet_guarantees(self, agent: AgentAccount) -> None:
-        """Give an agent's resources to the roles whose guarantee is not met, if it has some that they need.
+        """Give an agent's resources to the roles whose guarantees are not met.
 
-        A framework gets the open resources that its role lacks, more of them as far as quota allows, and all the
-        resources that are not open.
+        A framework is served only if the agent has open resources that the framework's role lacks. It gets those
+        resources, as many further open resources as quota allows, and all the available resources that are not open.
         """
         for role in self.roles.order():
             for framework_id in self.roles.frameworks(role):
@@ -92,9 +95,10 @@ class Cycle:
                     self._give_if_acceptable(turn, agent, turn.available - open_resources + allowed)
 
     def _make_turn(self, agent: AgentAccount, role: str, framework_id: str) -> Turn | None:
-        """Return the most that a framework may get of an agent in a role, before quota is considered.
+        """Return a `Turn` with the most that a framework may get from an agent in a role, before quota is considered.
 
-        Return None if it may not use the agent, can use none of the free resources, or has a filter that covers them.
+        Return None if the framework may not use the agent, cannot use any of the free resources, or has a filter that
+        covers them.
         """
         framework = self.frameworks[framework_id]
         if framework.has_cached_refusal(role, agent, self.now):
@@ -118,11 +122,13 @@ class Cycle:
         return Turn(role, framework_id, framework, available)
 
     def _cut_to_quota(self, role: str, resources: Resources, for_guarantee: Quantities) -> Resources:
-        """Return the part of some open resources that a role may get.
+        """Return the part of some open resources that quota allows a role to get.
 
-        That part must stay within the role's limits, and leave what the unmet guarantees of all roles need.
-        `for_guarantee` is what the role gets in the same offer to meet its own guarantee, which also counts against its
-        limits.
+        The role must stay within its limits. Enough must also remain in the cluster for the unmet guarantees of all
+        roles.
+
+        `for_guarantee` is the amount that the role already gets in the same offer to meet its own guarantee. This
+        amount also counts against the role's limits.
         """
         remaining = self.quota.compute_room_under_limits(role)
         if remaining is not None:
@@ -139,7 +145,8 @@ class Cycle:
         minimum = turn.framework.minimum(turn.role, self._minimum)
         if not resources or not _reaches_minimum(resources, minimum):
             return
-        # A filter may cover this part of the available resources, even though none covers all of them.
+        # `_make_turn` has checked the filters against all the available resources. A filter may still cover this
+        # smaller part of them.
         if resources != turn.available and turn.framework.refuses(turn.role, agent.id, resources, self.now):
             return
 
@@ -150,6 +157,7 @@ class Cycle:
 
 
 def _reaches_minimum(resources: Resources, minimum: list[Quantities]) -> bool:
+    """Check whether the resources reach at least one of the minimum sizes, or there is no minimum."""
     if not minimum:
         return True
     quantities = resources.quantities()
@@ -159,8 +167,8 @@ def _reaches_minimum(resources: Resources, minimum: list[Quantities]) -> bool:
 def _cut_to_bounds(scalars: Resources, bounds: Mapping[str, int], *, keep_unbounded: bool) -> Resources:
     """Reduce scalar resources so that the total of each name, such as `cpus`, is within its bound.
 
-    The bounds are in thousandths. `keep_unbounded` says whether to keep the resources that have no bound. A resource
-    that cannot be split, such as a MOUNT disk or a shared volume, is left out if it does not fit.
+    The bounds are in thousandths, so 1500 means 1.5 CPUs. `keep_unbounded` says whether to keep the resources that have
+    no bound. A resource that cannot be split, such as a MOUNT disk or a shared volume, is left out if it does not fit.
     """
     taken = Quantities()
 

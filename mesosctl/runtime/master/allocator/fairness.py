@@ -1,12 +1,14 @@
 """Orders roles and frameworks by dominant resource fairness, so that the Mesos allocator knows whom to serve first.
 
-A *claim* is a role or a framework that competes for resources. Its *dominant share* is the largest fraction that it
-holds of any one resource in the cluster, divided by its weight (Ghodsi et al., "Dominant Resource Fairness", NSDI
-2011). The claim with the smallest share comes first. Ties go to the claim that has been granted resources less often,
-and then by name. A claim is *active* while it waits for offers.
+A *claim* is the record of one competitor for resources: a role or a framework. A claim is *active* while the competitor
+waits for offers. Its *dominant share* is the largest fraction that it holds of any one resource in the cluster (Ghodsi
+et al., "Dominant Resource Fairness", NSDI 2011). The share is divided by the claim's weight, and the claim with the
+smallest result is served first. Ties go to the claim that has been granted resources less often, and are then broken by
+name.
 
-Roles form a tree, such as `dev` and `dev/web`, and compete with their siblings at each level. The frameworks of `dev`
-itself compete together with `dev/web`, as if they were another role below `dev`. Frameworks compete within their role.
+Roles form a tree, such as `dev` and `dev/web`. At each level, a role competes with its siblings. Frameworks that use
+the role `dev` directly count as one more child of `dev`, which competes with `dev/web`. Within a role, the frameworks
+compete with each other.
 """
 
 from __future__ import annotations
@@ -16,11 +18,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from mesosctl.runtime.resources import Quantities
 
 _ITSELF = "."
-"""The name of the claim for a role's own frameworks, among the claims of its child roles. No role has this name."""
+"""The name of the extra child claim that stands for a role's own frameworks. No real role can have this name."""
 
 
 class ClusterTotals:
-    """The total resources of the cluster, against which shares are computed. `excluded` resources are ignored."""
+    """The total resources of the cluster. Shares are fractions of this total, and ignore `excluded` resources."""
 
     def __init__(self, excluded: frozenset[str]) -> None:
         self.total = Quantities()
@@ -36,7 +38,10 @@ class ClusterTotals:
             self.version += 1
 
     def share(self, held: Mapping[str, int]) -> float:
-        """Return the largest fraction of any of the cluster's resources that `held` makes up, before weighting."""
+        """Return the dominant share of the amounts in `held`, before weighting.
+
+        For example, a tenth of the cluster's CPUs and half of its memory give 0.5.
+        """
         total = self.total
         return max(
             (amount / total[name] for name, amount in held.items() if name in total and name not in self._excluded),
@@ -102,9 +107,9 @@ class Claims:
         return not self._claims
 
     def order(self) -> list[str]:
-        """Return the names of the active claims in the order in which to serve them.
+        """Return the names of the active claims, in the order for serving them.
 
-        Later changes build a new list, so a caller may allocate while it iterates over this one.
+        The returned list is never modified. So a caller may allocate resources while it iterates over the list.
         """
         if self._version != self._cluster.version:
             self._version = self._cluster.version
@@ -130,15 +135,18 @@ class Claims:
 
 
 class _Role:
-    """A node of the role tree, with the claims of its own frameworks and of its children."""
+    """A node of the role tree. It has the claims of the role's own frameworks, and the claims of its child roles."""
 
     def __init__(self, path: str, cluster: ClusterTotals) -> None:
         self.path = path
         self.frameworks = Claims(cluster)
         self.parts = Claims(cluster)
-        """The claims of the child roles by name, and one claim, `_ITSELF`, for all of this role's own frameworks."""
+        """The claims that compete for this role's resources.
+
+        Each child role has a claim under its name. The claim `_ITSELF` stands for all of this role's own frameworks.
+        """
         self.below: dict[str, _Role] = {}
-        """The nodes of the child roles, by the last part of their names."""
+        """The nodes of the child roles, by the last segment of their names: `web` for `dev/web`."""
 
 
 class RoleTree:
@@ -178,9 +186,9 @@ class RoleTree:
         self._refresh_path(role)
 
     def order(self) -> list[str]:
-        """Return the roles in which a framework waits for offers, in the order in which to serve them.
+        """Return the roles in which a framework waits for offers, in the order for serving them.
 
-        Later changes build a new list, so a caller may allocate while it iterates over this one.
+        The returned list is never modified. So a caller may allocate resources while it iterates over the list.
         """
         if self._order is None or self._version != self._cluster.version:
             self._version = self._cluster.version
@@ -188,7 +196,7 @@ class RoleTree:
         return self._order
 
     def frameworks(self, role: str) -> list[str]:
-        """Return the ids of the frameworks that wait for offers in a role, in the order in which to serve them."""
+        """Return the ids of the frameworks that wait for offers in a role, in the order for serving them."""
         return self._get_or_create_node(role).frameworks.order()
 
     def _walk(self, role: _Role) -> Iterator[str]:
@@ -200,7 +208,10 @@ class RoleTree:
                 yield from self._walk(role.below[name])
 
     def _refresh_path(self, role: str) -> None:
-        """Update whether a role and each of its ancestors is active, and delete the nodes that have become empty."""
+        """Update whether a role and each of its ancestors is active, and delete the nodes that have become empty.
+
+        This works from the role up to the root, because a role is active if any claim below it is active.
+        """
         self._order = None
         for node, name in reversed(list(self._walk_to_role(role))):
             if name == _ITSELF:
@@ -213,9 +224,9 @@ class RoleTree:
                 del node.below[name]
 
     def _walk_to_role(self, role: str) -> Iterable[tuple[_Role, str]]:
-        """Yield each node from the root down to a role, with the name of the node's claim that leads on to the role.
+        """Yield each node from the root down to a role, with the name of the claim in its `parts` that covers the role.
 
-        The last pair is the role's own node with `_ITSELF`. Missing nodes are created.
+        For `dev/web`, the pairs are (root, "dev"), (dev, "web") and (dev/web, `_ITSELF`). Missing nodes are created.
         """
         node = self._root
         for name in role.split("/"):

@@ -1,10 +1,12 @@
-"""The `Allocator` class, through which the Mesos master decides which framework is offered which resources.
+"""The `Allocator` of the Mesos master, which decides which framework is offered which resources.
 
 The master reports every change of frameworks, agents, quota and weights here, and calls `allocate` to share out the
-free resources. Allocated resources belong to the framework, whether they are only offered or in use, until the master
-*recovers* them. A *filter* keeps resources that a framework has declined from being offered to it again for a while.
+free resources. Allocated resources belong to the framework, whether they are only offered or in use. They become free
+again when the master calls `recover_resources`. If a framework declines resources, a *filter* keeps them from being
+offered to that framework for a while.
 
-This module keeps the books. `fairness.py` decides the order of the frameworks, and `cycle.py` what each one gets.
+This module keeps the books. `fairness.py` decides the order of the frameworks, and `cycle.py` decides what each
+framework gets.
 """
 
 from __future__ import annotations
@@ -32,16 +34,17 @@ _LONGEST_FILTER = 365 * 24 * 3600.0
 
 
 class Allocator:
-    """Accounts for the resources of all agents, and allocates the free ones.
+    """Accounts for the resources of all agents, and allocates the free resources.
 
-    Ids are the plain strings of FrameworkID and AgentID. Resources in use must have `allocation_info`
-    (`Resources.allocated_to(role)`). Unknown frameworks and agents raise KeyError, unless a method says otherwise.
+    Ids are the plain strings of FrameworkID and AgentID. Resources in use must name their role in `allocation_info`,
+    which `Resources.allocated_to(role)` sets. Unknown frameworks and agents raise KeyError, unless a method says
+    otherwise.
     """
 
     def __init__(self, clock: Clock, options: AllocatorOptions, random: Random | None = None) -> None:
         """Create an empty allocator.
 
-        `random` shuffles the agents in each cycle, so that the first ones have no advantage.
+        `random` shuffles the agents in each cycle, so that no agent is always offered first.
         """
         self._clock = clock
         self._options = options
@@ -55,13 +58,14 @@ class Allocator:
         self._whitelist: frozenset[str] | None = None
         self._paused_until = 0.0
         self._awaited_agents = 0.0
-        """After a failover, the number of agents that must be back to end the pause before `_paused_until`."""
+        """How many agents must be back after a failover, for allocation to resume earlier than `_paused_until`."""
 
         self.freed: Callable[[str], None] = lambda agent_id: None
-        """Called with the id of an agent on which resources have become free, so that the master allocates it soon.
+        """A callback that gets the id of an agent whose resources have become free. The master then calls `allocate`
+        soon.
 
-        It is not called if a framework declined with `refuse_seconds` of 0, because that framework would get the same
-        offer again and again.
+        It is not called if a framework declined with `refuse_seconds` of 0. No filter is set in that case, so the
+        framework would get the same offer again and again.
         """
 
     # Frameworks.
@@ -77,7 +81,8 @@ class Allocator:
     ) -> None:
         """Add a framework with the roles, capabilities and offer filters in `info`. Call `allocate()` next.
 
-        The resources that it already uses are passed to `add_agent` instead.
+        The framework may already use resources, as after a failover. Those are reported for each agent, through
+        `add_agent`.
         """
         assert framework_id not in self._frameworks
         framework = self._frameworks[framework_id] = FrameworkAccount(info, suppressed, constraints or {}, active)
@@ -92,7 +97,9 @@ class Allocator:
         suppressed: Iterable[str] = (),
         constraints: Constraints | None = None,
     ) -> None:
-        """Update a framework. If it leaves a role, the resources that it uses in that role still count there."""
+        """Update a framework. If it leaves a role, the resources that it still uses in that role keep counting for the
+        role.
+        """
         framework = self._frameworks[framework_id]
         previous_roles = framework.roles
         framework.update(info, suppressed, constraints or {})
@@ -117,7 +124,7 @@ class Allocator:
     def deactivate_framework(self, framework_id: str) -> None:
         """Stop offers to a disconnected framework, and drop its filters.
 
-        The caller must recover the resources of its outstanding offers.
+        The caller must pass the resources of the framework's outstanding offers to `recover_resources`.
         """
         framework = self._frameworks[framework_id]
         framework.active = False
@@ -131,7 +138,10 @@ class Allocator:
         self._update_active_roles(framework_id)
 
     def revive(self, framework_id: str, roles: Iterable[str] = ()) -> None:
-        """Drop the filters and the suppression of these roles, or of all. Call `allocate()` next."""
+        """Resume offers for these roles of a framework, or for all its roles if none is named.
+
+        This drops the roles' filters and ends their suppression. Call `allocate()` next.
+        """
         framework = self._frameworks[framework_id]
         revived = framework.select_roles(roles)
         framework.suppressed -= revived
@@ -139,7 +149,7 @@ class Allocator:
         self._update_active_roles(framework_id)
 
     def _update_active_roles(self, framework_id: str) -> None:
-        """Tell the role tree in which of its roles a framework is waiting for offers."""
+        """Tell the role tree, for each of a framework's roles, whether the framework is waiting for offers."""
         framework = self._frameworks[framework_id]
         for role in framework.roles:
             wants_offers = framework.active and role not in framework.suppressed
@@ -163,10 +173,11 @@ class Allocator:
         agent.recount()
 
     def remove_agent(self, agent_id: str) -> None:
-        """Remove an agent, free all that was allocated there, and drop the filters for it.
+        """Remove an agent, free all resources that were allocated on it, and drop the filters for it.
 
-        The master also calls this before it adds an agent that has registered again. The caller must rescind the
-        agent's offers, but not recover their resources.
+        When an agent registers again, the master also removes it this way before adding it anew. The caller must
+        rescind the agent's offers. It must not pass their resources to `recover_resources`, because they are freed
+        here.
         """
         agent = self._agents[agent_id]
         for framework_id, resources in list(agent.used.items()):
@@ -180,19 +191,21 @@ class Allocator:
         self.drop_filters(agent_id)
 
     def drop_filters(self, agent_id: str) -> None:
-        """Offer an agent again to the frameworks that have declined it, because their reason may no longer hold."""
+        """Drop all frameworks' filters for an agent. Call this if the agent has changed, so that they may want it
+        now.
+        """
         for framework in self._frameworks.values():
             framework.drop_agent_filters(agent_id)
 
     def deactivate_agent(self, agent_id: str) -> None:
-        """Stop offering an agent, as it is disconnected or draining."""
+        """Stop offering an agent's resources, for example because the agent is disconnected or draining."""
         self._agents[agent_id].active = False
 
     def withhold(self, agent_id: str, withheld: Withheld) -> None:
         """Replace the set of an agent's resources that must not be offered for now."""
         if withheld.containers != self._agents[agent_id].withheld.containers:
-            # `containers` tells whether the agent's Docker engine is down, which its offers show. A framework that has
-            # declined the same resources may want them now.
+            # `containers` tells whether the agent's Docker engine is down, and the agent's offers carry that
+            # information. It has changed, so a framework that has declined the same resources may want them now.
             self.drop_filters(agent_id)
         self._agents[agent_id].withheld = withheld
         self._agents[agent_id].recount()
@@ -215,11 +228,11 @@ class Allocator:
     def recover_resources(
         self, framework_id: str, agent_id: str, resources: Resources, filters: Filters | None = None
     ) -> None:
-        """Free resources of a framework that were declined, rescinded or left over, or whose task has ended.
+        """Free resources that a framework holds: they were declined or rescinded, or their task has ended.
 
-        Pass `filters` if the framework declined the resources or left them over in an ACCEPT. The framework is then not
-        offered the same or fewer resources of that agent in that role for `refuse_seconds`. The default, which also
-        replaces a negative value, is 5 seconds, and the maximum is 365 days. With 0, no filter is set.
+        Pass `filters` if the framework declined the resources, or left them unused in an ACCEPT. For `refuse_seconds`,
+        the framework is then not offered the same or fewer resources of that agent in that role. A negative
+        `refuse_seconds` means the default of 5 seconds, and the maximum is 365 days. With 0, no filter is set.
 
         Nothing happens if the agent is unknown or the framework holds nothing there. Raises ResourcesError, and changes
         nothing, if the framework holds less than `resources`.
@@ -247,10 +260,11 @@ class Allocator:
             framework.add_filter(role, agent_id, Filter(until, refused.to_unallocated()))
 
     def update_allocation(self, framework_id: str, agent_id: str, conversions: Iterable[Conversion]) -> None:
-        """Change resources that a framework holds, as operations of an ACCEPT such as RESERVE or CREATE require.
+        """Convert resources that a framework holds, for an operation in its ACCEPT call such as RESERVE or CREATE.
 
-        The conversions must be of allocated resources. Raises ResourcesError, and changes nothing, if the framework
-        does not hold them.
+        A conversion replaces some resources by others, for example unreserved disk by reserved disk. The resources in
+        the conversions must have `allocation_info`. Raises ResourcesError, and changes nothing, if the framework does
+        not hold them.
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
@@ -282,9 +296,10 @@ class Allocator:
         return counts
 
     def update_available(self, agent_id: str, conversions: Iterable[Conversion]) -> None:
-        """Change free resources of an agent, as an operator's RESERVE, CREATE or similar call requires.
+        """Convert free resources of an agent, for an operator's call such as RESERVE or CREATE.
 
-        Rescind the offers that contain them first. Raises ResourcesError, and changes nothing, if they are not free.
+        The caller must first rescind the offers that contain these resources. Raises ResourcesError, and changes
+        nothing, if the resources are not free.
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
@@ -293,9 +308,10 @@ class Allocator:
         self._set_total(agent, apply_conversions(agent.total, conversions))
 
     def _take(self, framework_id: str, agent: AgentAccount, resources: Resources, *, grant: bool) -> None:
-        """Add resources of a framework to all accounts.
+        """Record that a framework holds these resources: for the agent, the framework, the roles and the quota.
 
-        `grant` is set for a new offer. The number of grants breaks ties in the order of fairness.
+        `grant` is true for a new offer. Grants are counted: of two frameworks with equal shares, the framework with
+        fewer grants is served first.
         """
         if not resources:
             return
@@ -307,8 +323,9 @@ class Allocator:
             self._quota.use(role, sum_open_resources(held))
 
     def _release(self, framework_id: str, agent: AgentAccount, resources: Resources) -> None:
-        """Remove resources of a framework from all accounts. The caller must then update `agent.free` with
-        `recount`.
+        """Record that a framework no longer holds these resources. This undoes `_take`.
+
+        The caller must then call `agent.recount()` to update the agent's free resources.
         """
         for role, held in resources.allocations().items():
             self._roles.release(role, framework_id, held.quantities())
@@ -337,8 +354,9 @@ class Allocator:
     def recover(self, expected_agents: int, quotas: Iterable[QuotaConfig], weights: Mapping[str, float]) -> None:
         """Load the quotas and weights that earlier masters stored. This is the first call after an election.
 
-        If there are quotas, nothing is allocated until enough of the `expected_agents` are back, or a timeout has
-        passed (see `AllocatorOptions`).
+        If there are quotas, allocation is paused, because quota cannot be enforced while many agents' resources are
+        unknown. The pause ends when enough of the `expected_agents` are back, or after a timeout (see
+        `AllocatorOptions`).
         """
         for quota in quotas:
             self.update_quota(quota)
@@ -354,7 +372,7 @@ class Allocator:
         Return at most one Allocation for each framework, role and agent. Unknown agents are ignored. The master calls
         this at least every `allocation_interval`.
         """
-        # After a failover with quota, wait for the agents to come back (see `recover`).
+        # After a failover with quota, wait for the agents to come back (see `restore_after_election`).
         if self._clock.monotonic() < self._paused_until:
             if len(self._agents) < self._awaited_agents:
                 return []

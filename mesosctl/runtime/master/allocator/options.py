@@ -19,11 +19,16 @@ class AllocatorOptions(msgspec.Struct, frozen=True):
     """The flags of the master about allocation, with their defaults."""
 
     allocation_interval: float = 1.0
-    """The seconds between two allocation cycles. A framework's filter on declined resources lasts at least as long."""
+    """The seconds between two allocation cycles.
+
+    This is also the shortest duration of a filter, which keeps declined resources from being offered again.
+    """
     min_allocatable: tuple[Mapping[str, float], ...] = ({"cpus": 0.01}, {"mem": 32.0})
-    """The minimum sizes of an offer, which must reach all the amounts of at least one entry. Empty means no minimum."""
+    """The minimum sizes of an offer. An offer must have all the amounts of at least one entry. Empty means no
+    minimum.
+    """
     filter_gpu_resources: bool = True
-    """Offer agents with GPUs only to frameworks with GPU_RESOURCES."""
+    """Whether agents with GPUs are offered only to frameworks that have the capability GPU_RESOURCES."""
     fairness_excluded: frozenset[str] = frozenset()
     """The names of resources that are ignored when the fair shares of roles and frameworks are computed."""
     recovery_timeout: float = 600.0
@@ -34,7 +39,7 @@ class AllocatorOptions(msgspec.Struct, frozen=True):
     Allocation is paused only if there is quota, and at most for `recovery_timeout`.
     """
     domain: DomainInfo | None = None
-    """The domain of the master. Agents in other regions are only offered to REGION_AWARE frameworks."""
+    """The master's region and zone. Agents in other regions are offered only to REGION_AWARE frameworks."""
 
 
 class Allocation(NamedTuple):

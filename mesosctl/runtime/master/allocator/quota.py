@@ -1,8 +1,9 @@
 """Tracks quota for the Mesos master's allocator: the guarantees and limits of roles, and how much of them is used.
 
-Only a top-level role such as `dev` has quota, and it also covers the roles below, such as `dev/web`. Two things count
-against it: the resources reserved for these roles, even if they are unused, and the *open* resources that their
-frameworks hold. Open resources are the unreserved, non-revocable scalars, such as ordinary CPUs and memory.
+Only a top-level role such as `dev` has a quota. The quota also covers the roles below, such as `dev/web`. Two things
+count against the quota: the resources reserved for these roles, even if unused, and the *open* resources that the
+roles' frameworks hold. Open resources are the scalars that are neither reserved nor revocable, such as ordinary CPUs
+and memory.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class QuotaTracker:
     def __init__(self) -> None:
         self.guarantees: dict[str, Quantities] = {}
         self.limits: dict[str, dict[str, int]] = {}
-        """The limits of each role, in thousandths. A resource that is not listed has no limit, which differs from 0."""
+        """The limits of each role, in thousandths: 1500 means 1.5 CPUs. A resource that is not listed is unlimited."""
         self._reserved: dict[str, Quantities] = {}
         self._used: dict[str, Quantities] = {}
         self._open = Quantities()
@@ -53,7 +54,7 @@ class QuotaTracker:
         self._used[top_level_role(role)].take(amounts)
 
     def sum_consumed(self, role: str) -> Quantities:
-        """Return the reserved and used resources that count against the quota which covers `role`."""
+        """Return the reserved and used resources that count against the quota of the top-level role of `role`."""
         sums = Quantities(self._reserved.get(top_level_role(role), {}))
         sums.add(self._used.get(top_level_role(role), {}))
         return sums
