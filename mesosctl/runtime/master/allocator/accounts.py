@@ -97,8 +97,8 @@ class FrameworkAccount:
 
         # The capabilities may have changed, so that the framework can use more resources. Drop the cached results.
         for agents in self._refusals.values():
-            for refusals in agents.values():
-                refusals.seen = None
+            for agent_filters in agents.values():
+                agent_filters.seen = None
 
     def select_roles(self, roles: Iterable[str]) -> frozenset[str]:
         """Return the roles in `roles` that the framework has. If `roles` is empty, return all the framework's roles."""
@@ -137,39 +137,46 @@ class FrameworkAccount:
 
     # Filters.
 
-    def add_filter(self, role: str, agent_id: str, refused: Filter) -> None:
-        self._refusals.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(refused)
+    def add_filter(self, role: str, agent_id: str, new_filter: Filter) -> None:
+        self._refusals.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(new_filter)
 
     def count_filters(self, now: float) -> Iterator[tuple[str, int]]:
         """Yield each role that has filters, with the number of its unexpired filters."""
         for role, agents in self._refusals.items():
-            yield role, sum(refusal.until > now for refusals in agents.values() for refusal in refusals.filters)
+            yield (
+                role,
+                sum(
+                    role_filter.until > now
+                    for agent_filters in agents.values()
+                    for role_filter in agent_filters.filters
+                ),
+            )
 
     def refuses(self, role: str, agent_id: str, resources: Resources, now: float) -> bool:
         """Check whether a filter covers these resources. This also drops the agent's expired filters."""
         agents = self._refusals.get(role)
         if not agents or agent_id not in agents:
             return False
-        refusals = agents[agent_id]
-        refusals.filters = [refused for refused in refusals.filters if refused.until > now]
-        if not refusals.filters:
+        agent_filters = agents[agent_id]
+        agent_filters.filters = [declined for declined in agent_filters.filters if declined.until > now]
+        if not agent_filters.filters:
             del agents[agent_id]
-        return any(refused.resources.contains(resources) for refused in refusals.filters)
+        return any(declined.resources.contains(resources) for declined in agent_filters.filters)
 
     def cache_refusal(self, role: str, agent: AgentAccount) -> None:
         """Remember that the filters cover everything that the framework could get from an agent.
 
         Later allocation cycles then skip the agent cheaply, until its free resources change or a filter expires.
         """
-        refusals = self._refusals[role][agent.id]
-        refusals.seen = agent.free
-        refusals.seen_until = min(refused.until for refused in refusals.filters)
+        agent_filters = self._refusals[role][agent.id]
+        agent_filters.seen = agent.free
+        agent_filters.seen_until = min(declined.until for declined in agent_filters.filters)
 
     def has_cached_refusal(self, role: str, agent: AgentAccount, now: float) -> bool:
         """Check whether the result that `cache_refusal` stored for an agent is still valid."""
         agents = self._refusals.get(role)
-        refusals = agents.get(agent.id) if agents else None
-        return refusals is not None and refusals.seen is agent.free and refusals.seen_until > now
+        agent_filters = agents.get(agent.id) if agents else None
+        return agent_filters is not None and agent_filters.seen is agent.free and agent_filters.seen_until > now
 
     def drop_role_filters(self, roles: Iterable[str]) -> None:
         """Drop the filters of these roles."""
