@@ -1,7 +1,9 @@
-"""Prints the summary at the end of a run on the hosts, such as `mesosctl bootstrap`, and derives its exit code.
+"""Prints the summary at the end of a command such as `mesosctl bootstrap`, and chooses the command's exit code.
 
-The run's `Report` has a result for each resource (a file, a package, a service …) in each stage on each host. As text,
-the summary fits on one screen. With `--output json`, this document is the only thing on standard output:
+Such a command works on the hosts in stages. Its `Report` has a result for each resource (a file, a package, a
+service …) in each stage on each host. Secrets are already masked in the report.
+
+The text form of the summary fits on one screen. With `--output json`, standard output has only the following document:
 
     {"run": id, "cluster": name, "action": name, "seconds": number, "interrupted": bool,
      "counts": {"ok": n, "changed": n, "pending": n, "failed": n, "skipped": n},
@@ -10,7 +12,8 @@ the summary fits on one screen. With `--output json`, this document is the only 
                       "stages": [{"stage": name, "seconds": number,
                                   "results": [{"resource": text, "status": text, "message": text, "diff": text}]}]}}}
 
-`status` is a value of `Status`, and `cause` comes from `HostFailure`. Secrets are already masked in the report.
+`status` is one of the keys of `counts`. `cause` is a short id such as "unreachable". `notes` are messages for the
+operator that do not make the host fail.
 """
 
 from __future__ import annotations
@@ -34,15 +37,15 @@ from mesosctl.support.text import format_duration, host_list, plural
 _UNLIMITED_HEIGHT = 100_000
 """The height that is assumed if the output is not a terminal."""
 MESSAGE_LINES = 6
-"""How many of the last lines of a failure's message are shown after its first line."""
+"""A failure's message is shortened to its first line and this many lines from its end."""
 
 
 def show_summary(report: Report, options: RunOptions, *, with_text: bool = True) -> None:
-    """Print the summary of a run, as text or as the JSON or YAML document that --output asks for.
+    """Print the summary as text, or as a JSON or YAML document if --output asks for that.
 
-    With `with_text=False`, a document is still printed, but the text is not.
+    With `with_text=False`, only the document is ever printed.
     """
-    # If the pipe has been closed, the exit code must still report the result.
+    # If standard output is a closed pipe, go on, so that the exit code still reports the result.
     with suppress(BrokenPipeError):
         show_as_text: Callable[[Report], None] = show_text if with_text else lambda report: None
         render(report, options.output, text=show_as_text, document=build_document)
@@ -56,7 +59,7 @@ def show_text(report: Report) -> None:
 
 
 def show_remarks(report: Report) -> None:
-    """Print the failed hosts and the notes of a dry run. The list of pending changes shows neither of them."""
+    """Print the failed hosts and the notes of a dry run. This follows the list of pending changes, which omits them."""
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
     for line in [*failures, *_format_notes(report, width)]:
@@ -197,7 +200,7 @@ def _format_failures(report: Report, width: int) -> list[str]:
 def _format_failures_briefly(report: Report, width: int) -> list[str]:
     """Return a line for each cause of failure, followed by the fix.
 
-    The line has the affected hosts, and the first line of the first host's message.
+    The line lists the hosts that failed for this cause. It then quotes the start of the first host's message.
     """
     groups: dict[tuple[str, str], list[tuple[str, HostFailure]]] = {}
     for name, failure in _list_failed_hosts(report):
@@ -214,15 +217,16 @@ def _format_failures_briefly(report: Report, width: int) -> list[str]:
 
 
 def _list_failed_hosts(report: Report) -> list[tuple[str, HostFailure]]:
-    """Return the name and failure of each host that has failed, except those that Ctrl-C has stopped."""
+    """Return the name and failure of each failed host. A host that was only stopped by Ctrl-C does not count."""
     failures = ((name, host.failure) for name, host in report.hosts.items() if host.failure)
     return [(name, failure) for name, failure in failures if failure.cause != "interrupted"]
 
 
 def _format_interruption(report: Report, width: int) -> list[str]:
-    """Return the lines that say where Ctrl-C has stopped each host and how to continue, or [] without a Ctrl-C.
+    """Return the lines that say where Ctrl-C has stopped each host, and how to continue.
 
-    A host has stopped at the first resource that was skipped. If none was skipped, its last stage is shown.
+    Return [] if the command was not interrupted. After Ctrl-C, a host's remaining resources are reported as skipped, so
+    the first skipped resource is where the host stopped. If no resource was skipped, the host's last stage is shown.
     """
     if not report.interrupted:
         return []
@@ -258,7 +262,7 @@ def _format_notes(report: Report, width: int) -> list[str]:
 
 
 def _truncate_lines(text: list[str], room: int) -> list[str]:
-    """Shorten the text to at most `room` lines. If any are dropped, the last line says how many."""
+    """Return at most `max_lines` lines. If any lines are dropped, the last line says how many."""
     if len(text) <= room:
         return text
     dropped_count = len(text) - room + 1

@@ -1,9 +1,12 @@
 """Formats the tasks that a plan will kill and the persistent volumes that it will destroy, as text and as JSON.
 
-Commands such as `mesosctl app destroy`, `remove` and `reset` show these before they ask for confirmation. The input is
-usually one `Holdings` for each agent: its tasks, its live volumes, and its trash. The trash is where an agent keeps the
-data of destroyed volumes for a while. A volume in the trash is called an "entry". `volume.entry` is its id there, and
-is "" for a live volume. A volume's "fate" is the phrase that says what will happen to it.
+Commands such as `mesosctl app destroy`, `remove` and `reset` print these lists before they ask for confirmation.
+
+When a volume is destroyed, its agent keeps the data in a trash for a while. Such a trashed volume is also called a
+trash entry, and `volume.entry` is the id of that entry. A volume that has not been destroyed is "live", and its `entry`
+is "".
+
+Most functions take a `Holdings` for each agent, which lists the agent's tasks, live volumes and trashed volumes.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ if TYPE_CHECKING:
 
 
 def format_killed_tasks(tasks: Iterable[Task]) -> Iterator[str]:
-    """Yield a line for each app, pod or other framework whose tasks will be killed, with their number and hosts."""
+    """Yield a line for each app, pod or other framework that loses tasks, with the number of tasks and their hosts."""
     task_hosts_by_owner = defaultdict(list)
     for task in tasks:
         task_hosts_by_owner[task.app or task.framework or "other frameworks"].append(task.host)
@@ -53,25 +56,29 @@ def format_released_volumes(holdings: Sequence[Holdings]) -> Iterator[str]:
 
 
 def _describe_released_fate(volume: StoredVolume, retention: float) -> str:
-    """Return the fate of a destroyed app's volume, on an agent whose trash keeps data for `retention` seconds."""
+    """Return a phrase that says what will happen to the volume of a destroyed app.
+
+    `retention` is the number of seconds for which the agent keeps data in its trash. It is 0 if the agent has no trash.
+    """
     if volume.empty:
         return "is empty, and will be deleted"
     if not retention:
         return describe_deletion()
 
-    # If the volume is a whole disk, the trashed data must give way to the next volume on that disk.
+    # If the volume takes a whole disk, its trashed data are deleted as soon as another volume is created on that disk.
     is_whole_disk = volume.path == volume.disk
     limit = ", or until its disk gets a new volume" if is_whole_disk else ""
     return describe_trash_fate(volume, f" for {format_duration(retention)}{limit}")
 
 
 def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_bytes: int | None = 0) -> str:
-    """Return a phrase that says whether a volume's data will go to the trash, or its disk is too full for that.
+    """Return a phrase that says whether a volume's data will go to the trash. They will not if the disk is too full.
 
-    `how_long` is a suffix such as " for 7 days". `incoming_bytes` is the size of the new data that will replace the
-    volume's data on the same disk, or None if that size is unknown.
+    `how_long` is a suffix such as " for 7 days". An operation such as an import writes new data to the same disk.
+    `incoming_bytes` is the size of the new data, or None if that size is unknown.
     """
     if volume.trash_keeps(incoming_bytes):
+        # `trash_caveat` adds a warning if the disk will be nearly full.
         return f"will go to the trash{how_long}{volume.trash_caveat(incoming_bytes or 0)}"
     # `room_until_deletion` is how many more bytes fit on the disk before the agent may delete trashed data.
     if incoming_bytes is None and volume.room_until_deletion:
@@ -82,19 +89,20 @@ def describe_trash_fate(volume: StoredVolume, how_long: str = "", *, incoming_by
 
 
 def format_endangered_entry(endangered: EndangeredEntry) -> str:
-    """Return the warning that an entry in the trash may be deleted to make room for new data, and how to save it."""
+    """Return the warning that a trashed volume may be deleted to make room for new data, with advice on saving it."""
     condition = ", if a new volume is created on its disk" if endangered.depends_on_placement else ""
     fate = f"may be deleted to make room for the new data{condition}"
+    # `way_out` names the commands that export the volume and that free its space.
     return click.style(f"{describe_volume(endangered.entry)} {fate}; {endangered.way_out}", fg="red")
 
 
 def build_endangered_document(endangered: Sequence[EndangeredEntry]) -> dict[str, object]:
-    """Return the JSON field that lists the trash entries which may be deleted to make room for new data."""
+    """Return the JSON field `endangered_trash`. It lists the trashed volumes that may be deleted to make room."""
     return {"endangered_trash": [build_volume_document(item.entry) for item in endangered]}
 
 
 def format_silent_agents(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
-    """Yield one line that lists the agents which gave no report, if there are any.
+    """Yield one line that lists the agents that did not report their volumes. Yield nothing if all agents did.
 
     `consequence` says what the missing reports mean for the plan.
     """
@@ -105,7 +113,7 @@ def format_silent_agents(holdings: Sequence[Holdings], consequence: str) -> Iter
 
 
 def format_volume_fate(volume: StoredVolume, fate: str) -> str:
-    """Return two lines: the volume with its fate, and its path."""
+    """Return a line with the volume and its `fate`, such as "will be deleted", and a second line with its path."""
     return f"  {describe_volume(volume)} {fate}\n    {printable(volume.path)}"
 
 
@@ -162,7 +170,7 @@ def build_holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
 
 
 def build_deleted_entry_document(entry: DeletedEntry) -> dict[str, object]:
-    """Return the JSON object for an entry that an agent has deleted from its trash."""
+    """Return the JSON object for a volume that an agent has permanently deleted from its trash."""
     return {
         "host": entry.host,
         "app": entry.app or None,

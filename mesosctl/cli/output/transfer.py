@@ -21,10 +21,10 @@ ERASE_LINE = "\r\x1b[K"
 
 @contextmanager
 def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
-    """Provide a function that is called with the bytes transferred so far, and prints the progress to standard error.
+    """Provide a callback that takes the number of bytes transferred so far, and prints it to standard error.
 
-    `expected` is the estimated total, if known. On a terminal, a single line is redrawn, and erased at the end. This
-    implements `Meter` of `operations/storage/volume_data.py`.
+    `expected` is the estimated total in bytes, if known. On a terminal, a single line is redrawn, and is erased at the
+    end of the `with` block. Otherwise a new line is printed every `LINE_SECONDS`.
     """
     is_terminal = sys.stderr.isatty()
     began = last_shown_at = time.monotonic()
@@ -49,10 +49,11 @@ def show_transfer_progress(title: str, expected: int | None) -> Iterator[Callabl
 
 
 def describe_pause_length(copies_locally: bool) -> str:
-    """Return the phrase with which a plan says how long an app's instance will be stopped while its volume is read.
+    """Return a phrase that says for how long an app's instance will be stopped while its volume is read.
 
-    With `copies_locally`, the volume is first copied on its host, so that the instance can start again sooner. Whether
-    the disk has room for that is only measured just before the copy, so the phrase covers both cases.
+    With `copies_locally`, the volume is first copied on its own host. The instance can then start again, and the copy
+    is transferred. But the disk may lack room for the copy, and that is not known until just before copying. So the
+    phrase mentions both outcomes.
     """
     if copies_locally:
         return "for a copy on its host (for the whole transfer if the disk lacks room)"

@@ -1,9 +1,11 @@
-"""Prints Marathon's verdict on a change to apps, pods or jobs, and converts it for JSON output.
+"""Prints Marathon's assessment of a planned change to apps, pods or jobs, and converts it for JSON output.
 
-Before mesosctl applies a change, it asks Marathon what would happen. The answer is a `Verdict`. It has "consequences",
-such as a URL that will no longer be served, and three kinds of "findings". A refusal makes the command fail, and
-another module prints it as the command's error. A probable mistake also makes the command fail, unless the user passes
-`--accept`. A warning is only printed.
+Before mesosctl applies a change, it asks Marathon what would happen. The answer is a `Verdict`. It lists the
+consequences of the change, such as a URL that will no longer be served. It also lists three kinds of findings:
+
+- `refusals` make the command fail. They appear in the command's error message, so this module does not print them.
+- `mistakes` are probable errors in a definition. They make the command fail unless the user passes `--accept`.
+- `warnings` are only printed.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ accept_mistake_option = click.option(
 
 
 def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
-    """Print the consequences for one app, pod or job, indented to follow the line that announces its change."""
+    """Print the consequences for one app, pod or job. They are indented, because the caller has printed a heading."""
     for consequences in verdict.consequences:
         if consequences.id == id:
             for line, colour in _describe_consequences(consequences, "would" if dry_run else "will"):
@@ -36,7 +38,7 @@ def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
 
 
 def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
-    """Print the verdict's warnings, and the probable mistakes whose codes the user has `accepted`."""
+    """Print the verdict's warnings. A mistake is printed as a warning too, if the user has `accepted` its code."""
     accepted_mistakes = [mistake for mistake in verdict.mistakes if mistake.code in accepted]
     for finding in (*accepted_mistakes, *verdict.warnings):
         # `finding.id` is the app, pod or job, and is empty for a finding about the whole change.
@@ -64,9 +66,11 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
         yield f"{url} {will} no longer be served", "red"
     for port in consequences.ports.lost:
         yield f"the service port {port} {will} no longer be served", "red"
+    # `names` are the app's DNS names, and `vips` are the names of its virtual IP addresses.
     for name in (*consequences.names.lost, *consequences.vips.lost):
         yield f"{name} {will} no longer resolve", "red"
-    # A command that destroys an app prints its own list of the app's volumes.
+    # `action` is the kind of change, such as "destroy". When an app is destroyed, the command lists its volumes
+    # separately.
     if consequences.action != "destroy":
         for volume in consequences.volumes.lost:
             yield f"the volume {volume} {will} be released, with its data", "red"
@@ -85,6 +89,7 @@ def _describe_consequences(consequences: Consequences, will: str) -> Iterator[tu
             yield f"the volume {change.path_before} {will} be mounted at {change.path}, with its data", None
         if change.size > change.size_before:
             yield f"the volume {change.path} {will} grow from {change.size_before} to {change.size} MB", None
+    # If the user has asked for a restart, there is no need to announce it as a consequence.
     if consequences.restarts and consequences.action != "restart":
         yield f"{plural(consequences.restarts, 'instance')} {will} be restarted", None
 

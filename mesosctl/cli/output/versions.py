@@ -1,12 +1,10 @@
 """Formats the lines about Mesos and ZooKeeper versions that `status`, `bootstrap`, `upgrade` and `rollback` print.
 
-The lines say which versions run now, which ones an upgrade or a rollback will install, and what happened to the
-canaries, which are the hosts that get a new version first. A "release" of Mesos identifies one build: a version such as
-`0.2.0`, followed by a hash.
+The lines say which versions run now, and which versions an upgrade or a rollback will install. They also report on the
+canaries, which are the hosts that get a new version first.
 
-A `plan` is the report of a dry run, with a result for each resource (a file, a link, an archive …) on each host.
-`statuses` and `packages` are keyed by host name. `packages` has the installed and the wanted versions of each host's OS
-packages.
+One version of Mesos can have several builds. The name of a build is called its "release". It consists of the version
+and a hash, such as `0.2.0-1a2b3c4d`.
 """
 
 from __future__ import annotations
@@ -30,7 +28,7 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, get_pinned_tarball
 
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
-"""The warning that a new upgrade finalizes the previous one."""
+"""The warning that starting a new upgrade makes the previous upgrade permanent."""
 
 
 class _Build(NamedTuple):
@@ -38,14 +36,14 @@ class _Build(NamedTuple):
 
     version: str
     release: str
-    """The name that distinguishes different builds of the same version."""
+    """The version followed by a hash, such as `0.2.0-1a2b3c4d`."""
 
 
 def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     """Yield one line with the running version of Mesos, and one with the running version of ZooKeeper.
 
-    If the hosts differ, the line lists each version with its hosts. A Mesos version that runs in several builds is
-    shown by its releases instead.
+    If the hosts run different versions, the line lists each version with its hosts. If they run different builds of the
+    same Mesos version, the line shows the release names, so that the builds can be told apart.
     """
     builds = {host.host: _Build(host.version, host.release) for host in hosts if host.version}
     builds_per_version = Counter(build.version for build in set(builds.values()))
@@ -58,7 +56,7 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
 
-    # `standings` has what each of a host's services reports about itself.
+    # `host.standings` has the reports that the host's services give about themselves, by role.
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
     zookeeper_versions = {
         name: server.version
@@ -70,12 +68,17 @@ def format_current_versions(cluster: Cluster, hosts: Sequence[HostStatus]) -> It
 
 
 def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """Yield the lines about an upgrade that is unfinished, or that can still be finalized or rolled back, if any."""
+    """Yield the lines about an open upgrade, if any.
+
+    An upgrade is open if it is unfinished, or if it is complete but the operator has neither finalized it nor rolled it
+    back.
+    """
     if unfinished := unfinished_upgrade.find_problems(hosts):
         yield from (f"Unfinished upgrade on {host_list(problem.hosts, 60)}: {problem.text}" for problem in unfinished)
         yield f"  → {unfinished_upgrade.FINISH}"
     elif upgraded := [host for host in hosts if host.former_version]:
-        # Skip hosts that run only ZooKeeper: they have no Mesos version, before or after.
+        # `former_version` is the version that a rollback would restore. Hosts that run only ZooKeeper are skipped,
+        # because they have no Mesos version.
         former = {host.host: host.former_version for host in upgraded if host.version}
         has_version_changed = any(host.version not in ("", host.former_version) for host in upgraded)
         since = f" from {versions_text(former)}" if has_version_changed else ""
@@ -85,8 +88,14 @@ def format_open_upgrade(hosts: Sequence[HostStatus]) -> Iterator[str]:
 def format_upgrade_changes(
     cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions
 ) -> Iterator[str]:
-    """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`."""
-    # `CURRENT` is the symbolic link that points to a host's active release. Without its hash, a release is the version.
+    """Yield a line for each program whose version an upgrade will change, such as `Mesos: 0.1.0 → 0.2.0`.
+
+    `plan` is the report of the upgrade's dry run, with a result for each file, link or archive on each host. `statuses`
+    has the current status of each host, by host name. `packages` has the installed and the wanted versions of each
+    host's OS packages, also by host name.
+    """
+    # On each host, the symbolic link `CURRENT` points to the active release, so the link's new target is the new
+    # release. Removing the hash from a release gives its version.
     new_releases = _find_pending_subjects(plan, f"link {CURRENT}")
     builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new_releases.items()}
     yield from _format_mesos_change(statuses, builds)
@@ -95,9 +104,9 @@ def format_upgrade_changes(
 
 
 def find_new_zookeeper_versions(cluster: Cluster, plan: Report) -> dict[str, str]:
-    """Map each host on which the plan installs a ZooKeeper tarball to the version in the tarball's file name.
+    """Map each host that will get a new ZooKeeper tarball to the version of that tarball.
 
-    If the file name contains no version, the whole name is used.
+    The version is read from the tarball's file name. If the name contains no version, the whole name is used.
     """
     tarball = cluster.zookeeper.tarball or get_pinned_tarball(cluster)
     file_name = tarball.location.rpartition("/")[2]
@@ -109,8 +118,8 @@ def find_new_zookeeper_versions(cluster: Cluster, plan: Report) -> dict[str, str
 def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
     """Yield a line for each program whose version a rollback will change.
 
-    `former` is what the hosts have kept of their previous versions. If an OS package cannot be rolled back, a last line
-    says so.
+    `former` describes the versions that the hosts ran before the upgrade. If an OS package cannot be rolled back, a
+    last line says so.
     """
     former_builds = {
         name: _Build(statuses[name].former_version, release)
@@ -131,9 +140,9 @@ def format_rollback_changes(statuses: Mapping[str, HostStatus], former: Former) 
 
 
 def _find_pending_subjects(plan: Report, resource: str) -> dict[str, str]:
-    """Return the hosts on which the plan changes `resource`, each with the `subject` of that change.
+    """Find the hosts on which the plan changes `resource`, and map each host to the `subject` of its result.
 
-    For a link, the subject is the link's new target.
+    If the resource is a link, the subject is the link's new target. For an archive, only the hosts are of interest.
     """
     pending = ((name, result) for name, result in plan.results() if result.status is Status.PENDING)
     return {name: result.subject for name, result in pending if result.resource == resource}
@@ -193,11 +202,12 @@ def _format_change(what: str, old: Mapping[str, str], new: Mapping[str, str]) ->
 
 
 def describe_canary_failure(failure: CanaryFailure, command: str) -> str:
-    """Return what state the cluster is in after an upgrade failed on its canaries, and what to do next."""
+    """Describe the state of the cluster after an upgrade has failed on its canaries, and say what to do next."""
     names = host_list(failure.canaries, 60)
     again = f"fix the cause above, and run mesosctl {command} again"
     if failure.not_restored:
         return f"{host_list(failure.not_restored, 60)} could not be rolled back. Next: mesosctl rollback"
+    # `ahead` has the other hosts that an earlier run had begun to upgrade. They were not rolled back.
     if failure.ahead:
         ahead = host_list(failure.ahead, 60)
         return f"Rolled back {names}; {ahead} started upgrading in an earlier run. Next: mesosctl rollback, or {again}"

@@ -1,8 +1,11 @@
 """Formats what happens to the persistent volumes of a host that is removed from the cluster.
 
-A volume either moves to another agent, stays on the removed host's disk ("kept"), or is deleted. An app whose volume
-does not move has a "loss". The input is a `Departure`, the plan for removing the host. Its `holdings` list the volumes
-that the host's agent has now. The results are lines of text, and fields of the command's JSON output.
+The input is a `Departure`, which is the plan for removing the host. `plan.holdings` lists the volumes that the host's
+agent has now. Each volume either moves to another agent (`plan.volumes.moves`), stays on the removed host's disk
+(`plan.kept`), or is deleted. Unless its volume moves, an app loses access to its data, and is listed in
+`plan.volumes.losses`.
+
+The functions return lines of text, or fields of the command's JSON output.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from mesosctl.support.text import printable
 
 
 def format_volume_plan(plan: Departure) -> Iterator[str]:
-    """Yield lines that list the volumes that move, stay on the host or are deleted, and the effects on their apps."""
+    """Yield the lines that say what will happen to each volume, and how that affects the apps."""
     for move in plan.volumes.moves:
         yield from _format_move(plan, move)
     for kept in plan.kept:
@@ -38,7 +41,8 @@ def format_volume_plan(plan: Departure) -> Iterator[str]:
     if plan.kept:
         yield "    to have such data in a file, first run: mesosctl volume export APP FILE"
         yield "    to delete all volumes of the host instead, and move none, add --delete-volumes"
-    # `force` means that the host is lost for good. REQUESTED losses are the volumes that are given up with it.
+    # `force` means that the operator has declared the host permanently lost. Its volumes are then lost too, with the
+    # cause REQUESTED.
     if plan.force and any(loss.cause is LossCause.REQUESTED for loss in plan.volumes.losses):
         yield from _format_restore_advice(sorted(plan.volumes.lost_apps))
 
@@ -50,16 +54,16 @@ def _format_restore_advice(apps: Sequence[str]) -> Iterator[str]:
 
 
 def format_kept_volumes(plan: Departure) -> Iterator[str]:
-    """Yield a line for each volume that could not move, saying where on the removed host its data are."""
+    """Yield a line for each volume that could not move, with the path of its data on the removed host."""
     for kept in plan.kept:
         owner = kept.volume.app or kept.volume.id
         yield printable(f"{owner}: its data were left on {plan.host.name}, in {kept.path}")
 
 
 def _format_move(plan: Departure, move: VolumeMove) -> Iterator[str]:
-    """Yield the lines for one instance whose volumes move: where they go, and what happens to the instance.
+    """Yield the lines that say where an instance's volumes will move, and what will happen to the instance.
 
-    `move.is_copied` means that an interrupted run has already copied the volumes.
+    `move.is_copied` means that an earlier attempt was interrupted after it had copied the volumes.
     """
     verb = "has been copied" if move.is_copied else "will move"
     host_volumes = (volume for agent in plan.holdings for volume in agent.volumes)
@@ -82,7 +86,8 @@ def _format_loss(host: str, loss: VolumeLoss) -> str:
     """Return two lines that say why an app loses its volume on `host`, and how the app will start afterwards."""
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if loss.cause is LossCause.PINNED:
-        # The app's constraints allow no other agent. The reason lists those constraints, and "them" refers to them.
+        # PINNED means that the app's constraints allow no other agent. The first line of the message lists those
+        # constraints.
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"
     elif loss.cause is LossCause.NO_ROOM:
         result = "The app will start with an empty one once an agent suits it. Add one first, and the volume can move"

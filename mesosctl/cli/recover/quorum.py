@@ -1,12 +1,12 @@
 """The command `mesosctl recover quorum`, which makes ZooKeeper work again after most of its servers lost their data.
 
-If the user lists lost hosts, the operation `RecoverQuorum` rebuilds ZooKeeper from the surviving servers, without the
-lost hosts. If the servers were only reinstalled or emptied, `RefillServers` gives them a copy of the survivors' data.
-The operations do the work. The two views here only print their plans and results (see `cli/view.py`). With
-`needs_operator`, a view makes the command fail at once if nobody is at the terminal to confirm.
+The servers that still have data are the "survivors". If the user lists hosts that are lost for good, `RecoverQuorum`
+rebuilds ZooKeeper from the survivors, without those hosts. If the user lists no hosts, the other servers were only
+reinstalled or emptied, and `RefillServers` gives them a copy of the survivors' data.
 
-In both plans, `newest` is the survivor with the newest data, and `losses` are the tasks and volumes that those data do
-not know. `Rebuild.after` is the cluster without the lost hosts.
+Those two classes do the work. The two view classes here only print the plans and the results. In both kinds of plan,
+`newest` is the survivor with the newest data. `losses` are the tasks and volumes that are missing from its data, so
+Marathon will kill or release them.
 """
 
 from __future__ import annotations
@@ -64,6 +64,7 @@ def quorum(
     if not hosts:
         return session.perform(RefillServers(), RefillView(session), yes=yes, dry_run=dry_run, accepted=accept)
 
+    # If the hosts are not valid, this adds the given fields to the error in the JSON output.
     with reporting_errors(lambda: {"cluster": session.cluster.name, "lost_hosts": list(hosts)}):
         operation = RecoverQuorum(session.cluster, hosts)
     return session.perform(operation, RebuildView(session, hosts), yes=yes, dry_run=dry_run, accepted=accept)
@@ -71,10 +72,14 @@ def quorum(
 
 @dataclass
 class RebuildView(ClusterView[Rebuild, Outcome]):
-    """Shows the plan and the result of rebuilding ZooKeeper without the lost hosts."""
+    """Shows the plan and the result of rebuilding ZooKeeper without the lost hosts.
+
+    `plan.after` is the cluster as it will be without those hosts.
+    """
 
     lost_hosts: Sequence[str]
     needs_operator = True
+    """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: Rebuild, *, dry_run: bool) -> None:
         if plan.resumed:
@@ -88,8 +93,8 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         server_count = len(plan.after.with_role(Role.ZOOKEEPER))
         echo(f"\nZooKeeper has a quorum again, with {plural(server_count, 'server')}. Next: mesosctl status")
         if server_count < 3:
-            # A new server needs an id that was never used. An inventory that lists its hosts by role (`has_lists`) has
-            # no ZooKeeper ids, so it needs no advice about them.
+            # A new server needs a ZooKeeper id that was never used. The advice about ids is left out if the inventory
+            # only lists addresses by role (`masters`, `agents` …), because mesosctl then assigns the ids.
             highest_used_id = learned.next_zookeeper_id(self.cluster) - 1
             id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_used_id}"
             echo(
@@ -111,7 +116,7 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
         return fields
 
     def refused_plan(self, refusal: RefusedError) -> Rebuild | None:
-        """Return the plan that a refused run had made, so that the JSON output can include it."""
+        """If a safety check has refused the recovery, return its plan, so that the JSON output can include it."""
         return refusal.plan if isinstance(refusal, RebuildRefusal) else None
 
 
@@ -143,9 +148,10 @@ class RefillView(ClusterView[Refill, Outcome]):
 
 
 def _describe_refill(plan: Refill) -> Iterator[str]:
-    """Yield the lines of a refill's plan: which servers copy whose data, and what is lost.
+    """Yield the lines that say which servers will copy whose data, and what will be lost.
 
-    `servers.needed` are the empty servers that must start to form a quorum. `servers.silent` cannot be reached.
+    `plan.servers.empty` are the servers without data. `needed` are as many of those as must start to form a quorum.
+    `silent` are the servers that cannot be reached.
     """
     yield (
         f"ZooKeeper will be set up on {host_list(plan.servers.needed, 60)}, and copy the data of {plan.newest} (last "
@@ -166,9 +172,7 @@ def _list_remaining_hosts(plan: Rebuild, role: Role) -> list[str]:
 
 
 def _describe_rebuild(plan: Rebuild) -> Iterator[str]:
-    """Yield the lines of a rebuild's plan: whose data are used, which servers remain, what is lost, and what
-    restarts.
-    """
+    """Yield the lines that say whose data will be used, which servers remain, what is lost, and what restarts."""
     transactions = _format_last_transactions(plan.survivors)
     yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {transactions})"
     yield "changes that only the lost servers had will be gone"

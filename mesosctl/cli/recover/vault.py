@@ -1,7 +1,8 @@
-"""The command `mesosctl recover secrets`, for an operator who has lost the local secrets of a secured cluster.
+"""The command `mesosctl recover secrets`, for an operator who has lost the local copy of a cluster's secrets.
 
-The operation `RecoverSecrets` reads the passwords and certificates back from the hosts, and then replaces them all. The
-view here only prints its plan and its result (see `cli/view.py`).
+A secured cluster has passwords and TLS certificates, which are stored on the hosts and in a file on the operator's
+machine. `RecoverSecrets` reads them back from the hosts, and then replaces them all with new ones. This module only
+defines the command, and prints its plan and its result.
 """
 
 from __future__ import annotations
@@ -57,9 +58,10 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
     """Shows the plan and the result of recovering a cluster's secrets."""
 
     needs_operator = True
+    """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: RecoveryPlan, *, dry_run: bool) -> None:
-        """Print which secrets will be stored on this machine, and whether they can be replaced with new ones now."""
+        """Print which secrets will be stored on this machine, and whether new secrets can replace them now."""
         name, path = self.cluster.name, ClusterState(self.cluster.state_dir).secrets
         if not plan.pending:
             echo(f"Nothing to recover: this machine has the certificates and passwords of {name}.", wrap=True)
@@ -71,14 +73,16 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
                 )
             return
 
+        # `recovered` has the secrets that were read from the hosts. It is None if an earlier attempt has already stored
+        # them.
         if plan.recovered:
             hosts = plan.recovered.hosts
             echo(
                 f"The passwords and the certificates of {plural(len(hosts), 'host')} will be stored in {path}.",
                 wrap=True,
             )
-        # This machine has a secrets file that is not the cluster's. `REPLACED_VAULT_SUFFIX` is the suffix of the backup
-        # copy.
+        # `replaces` means that this machine has a secrets file with other secrets than the cluster's. That file is kept
+        # as a backup.
         if plan.replaces:
             echo(
                 f"That file currently has different ones. They will be kept as {path.name}{REPLACED_VAULT_SUFFIX}.",
@@ -94,7 +98,10 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
         echo("Services will restart one at a time, up to three times. Tasks will keep running.", wrap=True)
 
     def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
-        """Print how to continue if the replacement was paused, and otherwise how to log in and what to do next."""
+        """Print how to log in with the new password, and what to do next.
+
+        With --pause, the replacement of the secrets stops halfway. In that case, print how to continue instead.
+        """
         if outcome.is_paused:
             for line in format_pause_message(self.cluster, "recover secrets"):
                 echo(line, wrap=True)

@@ -1,8 +1,8 @@
 """The command `mesosctl recover without-backup`, for a cluster whose ZooKeeper data are lost and have no backup.
 
-The operation `WithoutBackup` restarts the cluster with an empty Marathon. The tasks of the previous Marathon keep
-running unmanaged, until the user stops them with `--end-tasks`. The view here only prints the plan and the next step
-(see `cli/view.py`).
+`WithoutBackup` restarts the cluster with a Marathon that has no apps. The tasks that were started before the loss keep
+running unmanaged. The user can later run the command again with `--end-tasks` to stop them. This module only defines
+the command, and prints its plan and the next step.
 """
 
 from __future__ import annotations
@@ -55,6 +55,7 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
     """The command fails at once if nobody is at the terminal to confirm."""
 
     def show_plan(self, plan: FreshStart, *, dry_run: bool) -> None:
+        # `plan.restarts` is False if an earlier call of this command has already restarted the cluster.
         state = "will start afresh" if plan.restarts else "has already started afresh"
         show_list(f"{self.cluster.name} {state}:", _describe_fresh_start(plan, end_tasks=self.end_tasks))
 
@@ -72,7 +73,7 @@ class FreshStartView(ClusterView[FreshStart, Outcome]):
 
 
 def _describe_fresh_start(plan: FreshStart, *, end_tasks: bool) -> Iterator[str]:
-    """Yield the lines of the plan: what is forgotten and restarted, and what happens to the old tasks and volumes."""
+    """Yield the lines that say what is forgotten and restarted, and what happens to the old tasks and volumes."""
     if plan.restarts:
         yield "the previous apps, pods, quotas, weights and drains will be forgotten"
         yield "Marathon, masters and agents will restart"
