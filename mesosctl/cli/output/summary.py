@@ -123,13 +123,15 @@ def format_summary(report: Report, width: int, height: int) -> list[str]:
     the end. Whatever still does not fit is cut off.
     """
     head = ["", _format_headline(report)]
-    room = height - 1 - len(head)
+    max_body_lines = height - 1 - len(head)
     counts, notes = _format_counts(report, width), _format_notes(report, width)
     interruption = _format_interruption(report, width)
 
     body = [*counts, *_format_failures(report, width), *interruption, *notes]
-    if len(body) > room:
-        body = _truncate_lines([*_format_failures_briefly(report, width), *interruption, *notes, *counts], room)
+    if len(body) > max_body_lines:
+        body = _truncate_lines(
+            [*_format_failures_briefly(report, width), *interruption, *notes, *counts], max_body_lines
+        )
     return [*head, *body]
 
 
@@ -261,9 +263,9 @@ def _format_notes(report: Report, width: int) -> list[str]:
     return ["", "Notes:", *rows] if rows else []
 
 
-def _truncate_lines(text: list[str], room: int) -> list[str]:
+def _truncate_lines(lines: list[str], max_lines: int) -> list[str]:
     """Return at most `max_lines` lines. If any lines are dropped, the last line says how many."""
-    if len(text) <= room:
-        return text
-    dropped_count = len(text) - room + 1
-    return [*text[: room - 1], f"… {dropped_count} more lines; --output json has all of them"]
+    if len(lines) <= max_lines:
+        return lines
+    dropped_count = len(lines) - max_lines + 1
+    return [*lines[: max_lines - 1], f"… {dropped_count} more lines; --output json has all of them"]
