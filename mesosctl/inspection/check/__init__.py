@@ -1,11 +1,10 @@
 """The preflight checks of `mesosctl check`, which decide whether the hosts are fit for the cluster.
 
-The checks contact no host. They examine the *facts* that the hosts have already reported. Each result is a `Problem` of
-one host or of the whole cluster, with the severity OK if the check passed.
+The checks contact no host. They examine the *facts* that each host has already reported about itself. Every result is a
+`Problem` and concerns one host or the whole cluster. A check that passes returns a `Problem` with the severity OK.
 
-`host` checks each host by itself, `network` the connections between hosts, and `safety` what `bootstrap` would refuse.
-`all_checks` runs them all, and `repair` fixes what can be fixed. This module has the list of checks, and `HostView`,
-which is their input.
+The module `host` checks each host by itself, and `network` checks the connections between hosts. `safety` reports what
+`mesosctl bootstrap` would refuse to do. `all_checks` runs all checks, and `repair` fixes what can be fixed.
 """
 
 from __future__ import annotations
@@ -22,13 +21,14 @@ from mesosctl.problems.ids import preflight
 CHECKS = tuple(id for row in preflight.IDS for id in row.ids)
 """The ids of the checks, in the order of the report."""
 SAFETY = "safety"
+"""The id of the check that reports whether `mesosctl bootstrap` would refuse to run."""
 
 
 def get_check_id(result: Problem) -> str:
     """Return the id of the check that a result belongs to.
 
-    Usually that is the result's own id. But each result of the check `safety` has the id of the reason for which
-    `bootstrap` would refuse to run.
+    Usually a result has the same id as its check. The check `safety` is the exception: when it fails, the result's id
+    says why `bootstrap` would refuse to run. So every id that is not in `CHECKS` belongs to `safety`.
     """
     return result.id if result.id in CHECKS else SAFETY
 
@@ -40,7 +40,7 @@ class HostView:
     cluster: Cluster
     host: Host
     everyone: Mapping[str, Facts]
-    """The facts of all hosts that answered, by name."""
+    """The facts of all hosts that answered, by host name."""
     median_clock: ClockOffset
     """How far the median of all hosts' clocks is ahead of the clock of the machine that runs mesosctl."""
 

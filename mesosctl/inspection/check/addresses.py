@@ -1,8 +1,10 @@
 """The checks of `mesosctl check` for a host's own address, and for Docker networks that overlap needed addresses.
 
-A host cannot reach an outside address that lies within one of its Docker networks; the network "hides" it. Each
-function gets a `HostView`, which has the host's settings and the facts that it has reported, and returns one result:
-OK, a warning or an error.
+If an outside address lies within one of a host's Docker networks, the host cannot reach that address. We say that the
+network "hides" the address.
+
+Each function gets a `HostView`, which has the host's settings and the facts that the host has reported. The function
+returns one result: OK, a warning or an error.
 """
 
 from __future__ import annotations
@@ -21,15 +23,16 @@ from mesosctl.tasks.safety_checks.network import (
 
 
 def check_address(view: HostView) -> Problem:
-    """Check that the other hosts can reach the host at its address, and that the cluster is configured with it."""
+    """Check that the other hosts can reach the host at its address, and that the cluster is set up for that address."""
     cluster, host = view.cluster, view.host
     if reason := explain_wrong_address(cluster, host, view.facts):
-        # It is an error only if one of the host's services has to listen on that address.
+        # A wrong address is an error only if one of the host's services has to listen on that address.
         report = view.error if binds_address(cluster, host) else view.warning
         return report("address", reason, suggest_address_settings(cluster, [host], view.everyone))
 
-    # `host.place` is set if the address is not the one by which the inventory lists the host, but was looked up. It may
-    # then have changed since the last bootstrap recorded it on the host, for example because a DNS record has.
+    # `host.place` is set if mesosctl had to look the address up, for example because the inventory lists the host by a
+    # DNS name. Such an address can change without any edit of the inventory. So compare it with the addresses that the
+    # last bootstrap stored on the host.
     stored_record = view.facts.identity.record
     if host.place and stored_record and host.address not in stored_record.addresses:
         return view.error("address", f"the cluster is not configured with its address {host.ip}", "mesosctl bootstrap")

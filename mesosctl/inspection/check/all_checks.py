@@ -48,11 +48,14 @@ def run_all_checks(
 ) -> list[Problem]:
     """Return the results of all checks, sorted by host and then by check. The cluster-wide results come last.
 
-    `facts` has the detailed facts of the hosts that answered, and `failures` says why others did not. A host that is in
-    neither was not asked. `unchecked` has the facts of further hosts, which are not checked themselves. They are needed
-    because they share data with the checked hosts.
+    `facts` has the detailed facts of the hosts that answered, and `failures` says why other hosts did not answer. A
+    host that is in neither mapping was not asked.
+
+    `unchecked` has the facts of the ZooKeeper and master hosts that the operator has not selected. Those hosts get no
+    checks of their own, but the checks of the whole cluster need their facts.
     """
     all_facts = {**unchecked, **facts}
+    # Complete the inventory's settings with what only the hosts know, such as their addresses.
     cluster = resolve_cluster(cluster, all_facts)
 
     results = list(_check_each_host(cluster, facts, failures, _run_host_checks))
@@ -97,9 +100,9 @@ def _check_each_host(
 
 
 def _check_authentication(cluster: Cluster) -> Problem:
-    """Check whether any service accepts changes without a password.
+    """Warn if any service accepts changes without a password.
 
-    That is only a warning. The cluster works, but the operator should know what anyone could do to it.
+    This is not an error, because the cluster works. But the operator should know what anyone on the network could do.
     """
     risks = []
     for action, ports in find_open_ports(cluster).items():
@@ -123,11 +126,12 @@ def _check_authentication(cluster: Cluster) -> Problem:
 def _check_volume_trash(cluster: Cluster) -> Iterator[Problem]:
     """Warn if agents delete a destroyed persistent volume at once, instead of keeping it in their trash for a while.
 
-    Only mesosctl's own agent has a trash. An explicit `volume_retention: 0secs` is the operator's decision, and passes.
+    Only mesosctl's own Mesos agent has a trash, so a cluster with another distribution of Mesos gets no result.
     """
     if not cluster.can(Capability.TRASH) or not cluster.with_role(Role.AGENT):
         return
 
+    # The setting is text, so `0secs` is true here. That value passes because the operator has chosen it deliberately.
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
         yield Problem("volume-trash", (), message, severity=Severity.OK)
@@ -183,7 +187,7 @@ def _run_host_fault_checks(view: HostView) -> Iterator[Problem]:
 
 
 def _check_certificates(view: HostView) -> Iterator[Problem]:
-    """Yield a warning or error for the host's certificates that expire, or else an OK result."""
+    """Yield a warning or error if the host's certificates expire soon or have expired, and otherwise an OK result."""
     notices = certificate_expiry.report_expiring_certificates(view.cluster, {view.host.name: view.facts.certificates})
     for notice in notices:
         yield replace(notice, id="certificates")

@@ -1,10 +1,11 @@
-"""The check of `mesosctl check` that the hosts' clocks agree with each other, and with the control machine's.
+"""Checks, for `mesosctl check`, that the hosts' clocks agree with each other and with the control machine's clock.
 
-The control machine is where mesosctl runs. A host's `Facts.clock` is how many seconds its clock is at least ahead of
-that machine's. Each host is compared with the median of all hosts.
+The control machine is the machine that runs mesosctl. A host's *offset* is the number of seconds by which its clock is
+ahead of the control machine's. Each host's offset is compared with the median offset of all hosts.
 
-A host reads its clock at some moment between the question and the answer, which can be seconds apart if it is
-overloaded. So each offset is a range, and a clock counts as wrong only if the whole range is beyond the limit.
+A host reads its clock at some moment between mesosctl's request and the answer. An overloaded host can take seconds to
+answer. So an offset is only known to lie in a range, from `Facts.clock` to `Facts.clock + Facts.clock_uncertainty`. A
+clock counts as wrong only if the whole range is beyond the limit.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from mesosctl.support.text import format_duration
 
 CLOCK_SKEW = "clock-skew"
 OWN_CLOCK_SECONDS = 60
-"""How far the control machine's clock may be from the hosts'. The cluster itself does not depend on it."""
+"""How far the control machine's clock may be from the hosts' clocks.
+
+The limit is generous, because the running cluster does not depend on the control machine's clock.
+"""
 
 
 class ClockOffset(NamedTuple):
@@ -60,7 +64,10 @@ def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
-    """Return the result for one host's clock. `median_clock` is what `compute_median_offset` returns for `everyone`."""
+    """Return whether the clock of the host `name` is close enough to the median, as an OK result or an error.
+
+    `facts_by_host` has the facts of all hosts that answered, and `median_clock` is the median of their offsets.
+    """
     limit = cluster.time.max_skew
     offset = _compute_offset_from_median(everyone[name], median_clock)
     reference = f"the median of {len(everyone)} hosts"

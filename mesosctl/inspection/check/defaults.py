@@ -1,8 +1,11 @@
-"""The check of `mesosctl check` that a cluster uses the latest edition of the inventory's defaults.
+"""Checks, for `mesosctl check`, that a cluster uses the latest edition of the inventory's defaults.
 
-An *edition* is a set of default settings, which the inventory selects with its key `defaults`. An existing cluster
-keeps its edition when mesosctl is upgraded. The check lists the settings that the latest edition would add, and says
-how to switch to it. `cluster.origins` records where the cluster's settings have come from.
+An *edition* is a numbered set of default settings. The inventory selects one with a line such as `defaults: 1`, and
+`cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded, and an old cluster
+may have no edition at all. The check lists the settings that the latest edition would add, and tells the operator how
+to switch.
+
+`cluster.origins` records which settings came from the edition, rather than from the inventory.
 """
 
 from __future__ import annotations
@@ -29,16 +32,16 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
     if not cluster.with_role(Role.AGENT):
         return
-    # `missing_defaults` has the keys that the first edition would set. Skip `secure`, because the check
-    # `authentication` reports it.
+    # `missing_defaults` has the keys that edition 1 would set. Leave out the key `secure`, because the check
+    # `authentication` already warns about a cluster without passwords.
     missing = sorted(cluster.origins.missing_defaults - {"secure"})
     missing += [key for key in _list_added_keys(cluster, facts) if key not in missing]
     if not missing:
         yield _make_ok_result("the inventory has the settings for production")
         return
 
-    # Recommend `mesosctl secure` first. The edition gives Marathon a principal, and the master accepts a new principal
-    # for a running Marathon only during that command.
+    # Recommend `mesosctl secure` first. The edition makes Marathon register with the master under a principal (a login
+    # name). The master lets a running Marathon change its principal only during `mesosctl secure`.
     secure_first = "" if cluster.secure else "run mesosctl secure, then "
     ingress_hint = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield Problem(
@@ -53,7 +56,7 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     """Return the result for a cluster that already has an edition."""
-    # If the inventory names no edition, the cluster has the one that its servers have recorded.
+    # If the inventory has no `defaults` line, the edition's number was read from the cluster's hosts.
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
     present = f"the {owner} has edition {cluster.defaults} of the defaults"
     notes = origins.describe_left_out(cluster.origins.left_out)  # why some of the edition's defaults are not applied
@@ -72,7 +75,10 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
 
 
 def _list_added_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
-    """Return the inventory keys that the latest edition would set, and the cluster's current edition does not."""
+    """Return the inventory keys that the latest edition would set, and that the cluster's current edition leaves
+    unset.
+    """
+    # `origins.edition` is the set of keys that got their value from the edition.
     keys = apply_edition(cluster, LATEST).origins.edition - cluster.origins.edition
     # This default does not apply to a Marathon that the operator has installed.
     if _has_own_marathon(cluster, facts):
@@ -86,15 +92,18 @@ def _has_own_marathon(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def _explain_finalizing(facts: Mapping[str, Facts]) -> str:
-    """Return the words that tell the operator to finalize an upgrade first, or "" if no host can still roll back."""
+    """Return the advice to finalize the last upgrade first, or "" if there is no upgrade to finalize.
+
+    After an upgrade, hosts keep the previous release for a rollback, until `mesosctl upgrade --finalize` is run.
+    """
     can_roll_back = any(host_facts.can_roll_back for host_facts in facts.values())
     return "after mesosctl upgrade --finalize, " if can_roll_back else ""
 
 
 def check_ignored_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Warn if `marathon.secrets` is set for a Marathon that the operator has installed, where it has no effect.
+    """Warn if `marathon.secrets` is set although the operator has installed their own Marathon, which ignores it.
 
-    Validating the inventory cannot find this, because only the hosts know which Marathon runs.
+    The validation of the inventory cannot find this mistake, because only the hosts know which Marathon they run.
     """
     if cluster.marathon.secrets and _has_own_marathon(cluster, facts):
         message = f"marathon.secrets has no effect on your own Marathon in {cluster.marathon.home}"

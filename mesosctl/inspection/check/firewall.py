@@ -1,7 +1,8 @@
 """The check of `mesosctl check` for a host's own firewall (firewalld or ufw).
 
 The firewall must let the cluster's traffic in, and should not open the cluster's internal ports to everybody. The
-functions get a `HostView`, which has the host's settings and the facts that it has reported.
+functions get a `HostView`, which has one host's settings and the facts that the host has reported. A firewall is
+"managed" if the inventory tells mesosctl to add the rules.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ def check_firewall(view: HostView) -> Iterator[Problem]:
 
 
 def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
-    port, gap = exposure  # `gap` is the firewall setting that opens the port, and `port.path` the port's inventory key
+    # `gap` is the firewall setting that opens the port. `port.path` is the port's key in the inventory.
+    port, gap = exposure
     return view.warning(
         "firewall",
         f"{gap.description} admits everybody to port {port.span} ({port.what}), which is for the cluster only",
@@ -36,13 +38,14 @@ def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
 
 
 def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
-    """Yield whether the host's firewall lets the cluster's traffic in, or will after `mesosctl bootstrap`."""
+    """Check that the host's firewall lets the cluster's traffic in, either now or after `mesosctl bootstrap`."""
     cluster, host, facts = view.cluster, view.host, view.facts
     active = facts.firewall.active
 
     if not active:
         yield view.ok("firewall", "neither firewalld nor ufw is active")
     elif not rules.is_managed(cluster):
+        # List the ports that other hosts of the cluster (`callers`) or users outside the cluster connect to.
         needed = ", ".join(
             f"{port.span} ({port.what})"
             for port in ports.list_incoming_ports(cluster, host)

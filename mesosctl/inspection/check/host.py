@@ -1,8 +1,10 @@
 """The checks of `mesosctl check` that concern one host by itself: its system, software, memory and disks.
 
-Each check gets a `HostView`, which has the host's settings and the facts that it has reported. It returns one result:
-OK, a warning or an error. "Bundled" refers to mesosctl's own Mesos and Marathon, which are written in Python. Clusterd
-is a fork of Apache Mesos.
+Each check gets a `HostView`, which has the host's settings and the facts that the host has reported. The check returns
+one result: OK, a warning or an error.
+
+A cluster runs one of three distributions of Mesos: Apache Mesos, its fork Clusterd, or the "bundled" one. The bundled
+Mesos and Marathon come with mesosctl, and are written in Python.
 """
 
 from __future__ import annotations
@@ -28,7 +30,7 @@ from mesosctl.tasks.system import java
 SYSTEM_MB = 256
 """Memory that the system itself needs."""
 DISK_LEAST_MB = 500
-"""Below this, packages cannot be installed, and services that keep data soon fail."""
+"""With less free space than this, packages cannot be installed, and services that store data soon fail."""
 DISK_ENOUGH_MB = 2048
 """Less free space than this gets a warning."""
 OLDEST_JAVA = 8
@@ -66,7 +68,8 @@ def check_host(view: HostView) -> Iterator[Problem]:
 
 def _check_lock(view: HostView) -> Problem:
     """Warn if another run of mesosctl currently holds the host's lock."""
-    # The lock is `RUN MACHINE EXPIRY PID OWNER`, or "" if there is none. It expires by the host's clock.
+    # `facts.lock` is the line `RUN MACHINE EXPIRY PID OWNER`, or "" if the host is not locked. The padding fills in
+    # missing fields. EXPIRY is a Unix time on the host's clock, so `now` must be the host's time too.
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
     now = time.time() + view.facts.clock  # `clock` is the offset of the host's clock
     if expiry.isdigit() and int(expiry) > now:
@@ -164,9 +167,10 @@ def parse_java_release(version: str) -> int:
 
 
 def _check_docker(view: HostView) -> Problem:
-    """Check that an agent which runs Docker tasks has an engine or will get one.
+    """Check that an agent which runs Docker tasks has a Docker engine, or will get one from `bootstrap`.
 
-    Also warns if the engine's version would not trust a private registry's CA when it asks for a token.
+    Some Docker versions ignore a private registry's CA when they request a login token. This check warns about them
+    too.
     """
     runs_containers = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
@@ -213,7 +217,10 @@ def _check_memory(view: HostView) -> Problem:
 
 
 def _check_disk(view: HostView) -> Problem:
-    """Check the free space in the directories that the cluster uses. If some have too little, only those are listed."""
+    """Check the free space in the directories that the cluster uses.
+
+    If some directories have too little space, the message lists only those directories.
+    """
     free = view.facts.disk_free_mb
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
@@ -233,10 +240,10 @@ def check_cgroups(view: HostView) -> Problem:
     """Check that the host has the control groups that its agent needs.
 
     Clusterd needs cgroup v2 and certain flags. Apache Mesos needs v1, unless it is set up to use no control groups. The
-    bundled agent works with either, but needs the memory controller to enforce memory limits.
+    bundled agent works with either version, but needs the memory controller to enforce memory limits.
     """
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
-    # Only the bundled agent has this capability, so `has_apache_agent` is true for Clusterd too.
+    # Only the bundled agent has the capability ANY_CGROUP_VERSION.
     has_apache_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = has_apache_agent and clusterd.runs_on(view.cluster, view.facts)
@@ -283,6 +290,9 @@ def check_cgroups(view: HostView) -> Problem:
 
 
 def _check_selinux(view: HostView) -> Problem:
+    """Warn if the host's SELinux mode differs from the inventory's, unless mesosctl leaves the mode alone on this
+    host.
+    """
     current, declared = view.facts.selinux, view.cluster.selinux
     if selinux.is_left_alone(view.cluster, view.facts) or current == declared:
         return view.ok("selinux", current)

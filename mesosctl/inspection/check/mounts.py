@@ -1,7 +1,9 @@
 """The check of `mesosctl check` for the mount options of a host's file systems.
 
-It finds read-only file systems that `bootstrap` must write to, and `noexec` on those from which programs must run. The
-functions get a `HostView`, which has the host's settings and the facts that it has reported.
+`mesosctl bootstrap` must be able to write to certain directories, and programs must be able to run from some of them.
+The check reports file systems that prevent this, because they are read-only or `noexec`.
+
+The functions get a `HostView`, which has one host's settings and the facts that the host has reported.
 """
 
 from __future__ import annotations
@@ -21,7 +23,8 @@ def check_mounts(view: HostView) -> Iterator[Problem]:
 
 def _find_mount_problems(view: HostView) -> Iterator[Problem]:
     """Yield a result for each read-only mount, and for `noexec` where programs or tasks have to run."""
-    mounts = view.facts.mounts  # by the directory that mesosctl needs
+    # This maps each directory that mesosctl needs to the mount that contains the directory.
+    mounts = view.facts.mounts
     is_installed = bool(view.facts.enabled)  # mesosctl has enabled some service
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
         # On an installed host this is only a warning: some sites make /usr writable only while they install software.
@@ -31,7 +34,8 @@ def _find_mount_problems(view: HostView) -> Iterator[Problem]:
 
     noexec = {path: mount.point for path, mount in mounts.items() if "noexec" in mount.options}
     program_dirs = ["/usr/local"]
-    if runs_bundled(view.cluster, view.host, view.facts):  # mesosctl's own Mesos or Marathon
+    # mesosctl's own implementations of Mesos and Marathon are installed in /opt.
+    if runs_bundled(view.cluster, view.host, view.facts):
         program_dirs.append("/opt")
     for path in program_dirs:
         if path in noexec:

@@ -1,10 +1,11 @@
 """The checks of `mesosctl check` for what connects a host to others: time, DNS names, ports and package sources.
 
-Each check gets a `HostView`, which has the host's settings, its own `facts`, and the facts of `everyone` who answered.
-It yields results that are OK, warnings or errors. The hosts have already tried the lookups and connections while their
-facts were gathered.
+Each check gets a `HostView`. `view.host` has one host's settings, and `view.facts` is what that host has reported about
+itself. `view.everyone` has the facts of all hosts that answered, by name. The check yields results that are OK,
+warnings or errors. No check uses the network, because the hosts have already tried the lookups and connections while
+their facts were gathered.
 
-A host counts as installed if `facts.enabled` lists any service that mesosctl has enabled there.
+A host counts as installed if mesosctl has enabled any service there. `facts.enabled` lists those services.
 """
 
 from __future__ import annotations
@@ -71,7 +72,7 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     """Yield a warning if the host resolves other hosts' names to addresses that differ from the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
-    # Programs use the first of the addresses to which a name resolves.
+    # A name can resolve to several addresses. Only the first one matters, because programs use that address.
     wrong = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
     if not wrong:
         return
@@ -79,7 +80,8 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     descriptions = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
-    # `hosts_file` means that mesosctl manages /etc/hosts, and `has_line` that it writes a line there for that host.
+    # `cluster.hosts_file` is true if mesosctl manages /etc/hosts. `has_line(host)` is true if mesosctl then writes a
+    # line for `host` into the file.
     if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _format_first_few(descriptions), fix)
@@ -88,8 +90,8 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
 def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
     """Yield a result for the cluster's host names that this host cannot resolve, now or after its next boot.
 
-    An unresolved name is fine if `bootstrap` has yet to add it to /etc/hosts. It is an error if mesosctl does not
-    manage that file, if the name must come from DNS, or if the name has disappeared from the file.
+    An unresolved name is fine if `bootstrap` has yet to add it to /etc/hosts. It is an error in three cases: mesosctl
+    does not manage /etc/hosts, the name must come from DNS, or the name has disappeared from /etc/hosts.
     """
     unresolved = [
         name for name, addresses in view.facts.names.items() if not addresses and _has_known_address(view, name)
@@ -121,7 +123,7 @@ def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
 def _has_known_address(view: HostView, name: str) -> bool:
     """Whether the named host has an IP address or is already installed.
 
-    If not, the check `address` or `ssh` already fails for it, so its name need not be reported too.
+    Any other host already fails the check `address` or `ssh`, so its unresolved name need not be reported too.
     """
     host = view.cluster.host(name)
     return is_address(host.ip) or (name in view.everyone and bool(view.everyone[name].enabled))
@@ -177,10 +179,10 @@ def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
 
 
 def _check_connections(view: HostView) -> Iterator[Problem]:
-    """Check that the host could connect to the ports of other hosts that it needs.
+    """Check that the host could connect to the ports that it needs on other hosts.
 
-    A connection counts as blocked if it got no answer, or if it was refused although a program listens on that port. It
-    does not count if `bootstrap` will open the port in a managed firewall.
+    A connection is reported as blocked if it got no answer, or if it was refused although a program listens on that
+    port. A blocked connection is not reported if `bootstrap` will open the port in the other host's firewall.
     """
     port_probes = view.facts.port_probes
     reached = 0
@@ -194,7 +196,8 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
             continue
         if port.program == "sshd" and start_scripts.find_blocking_sshd_setting(view.cluster, view.everyone[other.name]):
-            # Only Mesos' start scripts would use this SSH connection, and sshd would refuse their login anyway.
+            # Only Mesos' scripts such as mesos-start-cluster.sh log in from one host to another. The other host's sshd
+            # would refuse their login anyway, so it does not matter whether the port is blocked.
             continue
         if outcome in ("silent", "unreachable"):
             unanswered.append((other, port))
@@ -223,7 +226,7 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
 
 
 def _find_ports_bootstrap_opens(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
-    """Return those of the blocked ports for which `bootstrap` has yet to add a rule to a managed firewall."""
+    """Return the entries of `blocked` that `bootstrap` will unblock, by adding a rule to the other host's firewall."""
     spans: dict[str, set[str]] = {}  # the ports and port ranges that lack a rule, by host name
     for other, _ in blocked:
         if other.name not in spans:
@@ -235,9 +238,10 @@ def _find_ports_bootstrap_opens(view: HostView, blocked: list[tuple[Host, Port]]
 
 
 def _format_blocked_ports(blocked: list[tuple[Host, Port]]) -> str:
-    """Return the blocked hosts and ports as text. A port that is blocked on more than two hosts is written only once.
+    """Return the blocked hosts and ports as text, such as "a1:5051; port 2181 of z1, z2, z3".
 
-    The list is never shortened, because the operator has to open exactly these ports.
+    A port that is blocked on more than two hosts is written only once. The list is never shortened, because the
+    operator has to open exactly these ports.
     """
     hosts: dict[str, list[str]] = {}
     for other, port in blocked:
@@ -254,10 +258,11 @@ def listens_for_others(facts: Facts, port: int) -> bool:
 
 
 def _check_package_sources(view: HostView) -> Iterator[Problem]:
-    """Check that the host can download from its package sources, and that they have the packages that it needs.
+    """Check that the host can download from its package sources, and that the sources have the needed packages.
 
-    A host that is installed from offline bundles may have no working source.
+    A host that is installed from offline bundles passes even without a working source.
     """
+    # This maps the URL of each source to the reason why its download failed, or to "" if the download worked.
     sources = view.facts.sources
     proxied = view.cluster.proxy.configured and view.cluster.proxy.tools.packages
     way = "through the declared proxy" if proxied else "with the host's own settings"
@@ -293,6 +298,7 @@ def _find_missing_packages(view: HostView) -> Iterator[Problem]:
             fix = "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release"
             yield view.error("package-source", f"no enabled repository has the package {package}", fix)
             continue
+        # Here `package` is only a pattern for the kernel's modules, so look up the real names for the message.
         for modules in docker.list_needed_kernel_packages(view.cluster, view.facts):
             what = f"no enabled repository has the package {modules}, which Docker needs for the running kernel"
             yield view.error("package-source", what, "update the kernel (dnf update), and reboot")

@@ -1,7 +1,8 @@
 """The checks of `mesosctl check` for the outbound HTTP proxy that the inventory declares.
 
-They report whether the proxy accepts each host's test request ("trial") and credentials, and whether some other file on
-the host overrides mesosctl's proxy settings for a tool.
+Each host sends a test request (a *trial*) through the proxy, and the first check reports whether the proxy accepted the
+request and its credentials. The second check reports *overrides*: files on the host that give a tool other proxy
+settings than mesosctl's.
 """
 
 from __future__ import annotations
@@ -20,7 +21,10 @@ from mesosctl.tasks.proxy import advice as proxy_advice
 
 
 def gather_proxy_facts(run: Run) -> None:
-    """Let the run's hosts test the proxy and look for overriding files, and store the results in `Facts.proxy`."""
+    """Make each host send its test requests and look for overrides, and store the results in its `Facts.proxy`.
+
+    `run` holds the connections to the hosts, and their facts by host name.
+    """
     trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
     for name in overrides:
         proxy = ProxyFacts(trials=tuple(trials.get(name, ())), overrides=tuple(overrides[name]))
@@ -46,7 +50,10 @@ def check_proxy(view: HostView) -> Iterator[Problem]:
 
 
 def list_notes(cluster: Cluster) -> Iterator[Problem]:
-    """Yield notes on limitations that remain even with correct proxy settings. They have the severity OK."""
+    """Yield notes on limitations that remain even with correct proxy settings. The notes have the severity OK.
+
+    For example, wget does not understand a network such as 10.0.0.0/8 in `no_proxy`.
+    """
     if cluster.proxy.configured:
         for note in (
             *no_proxy.list_limitations(cluster),

@@ -1,7 +1,8 @@
 """Plans the repairs that `mesosctl check --fix` makes for the problems that the check has found.
 
-A repair is a list of resources: desired states on a host, such as an installed package or a running service. This
-module only computes them, and the engine applies them. No repair can lose data or stop a service.
+A repair is a list of resources. A resource is a desired state on a host, such as an installed package or a running
+service. This module only computes the resources, and the caller applies them. No repair can lose data or stop a
+service.
 """
 
 from __future__ import annotations
@@ -22,13 +23,15 @@ from mesosctl.tasks.packages import tools
 from mesosctl.tasks.proxy import ca
 
 STAGE = Stage("repair", "Repairs by check --fix", ())
+"""Gives the repairs an id and a title in the progress output."""
 
 
 def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
     """Return a step that repairs as many of the findings as possible, or None if there is nothing to repair.
 
-    The findings are the results of the check, and a step gives the engine the resources for each host. `facts` is keyed
-    by host name. Hosts without facts are not repaired.
+    `findings` are the results of `mesosctl check`. `facts` has what each host has reported about itself, by host name.
+    Hosts without facts are not repaired. The returned `Step` wraps a function that returns the resources for a given
+    host.
     """
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:
@@ -40,7 +43,7 @@ def plan_repairs(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterabl
     if not any(repairs.values()):
         return None
 
-    # Installing a package through the proxy may need the proxy's CA, so install that first.
+    # Installing a package through the proxy may need the proxy's CA certificate, so install the certificate first.
     for name, resources in repairs.items():
         if cluster.proxy.ca and any(isinstance(resource, Packages) for resource in resources):
             repairs[name] = [*ca.resources(cluster, cluster.host(name), facts[name]), *resources]
@@ -93,4 +96,7 @@ _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
     "names": _update_hosts_file,
     "selinux": _set_selinux_mode,
 }
-"""The repair for each id of a check. A test checks that these ids agree with the advice given for the problems."""
+"""The function that plans the repair, by the id of the failed check.
+
+A test ensures that these are exactly the checks whose advice mentions `check --fix`.
+"""

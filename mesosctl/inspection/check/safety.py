@@ -1,7 +1,8 @@
-"""Runs the safety checks of `bootstrap` as a part of `mesosctl check`, the preflight check.
+"""Runs the safety checks of `mesosctl bootstrap` as a part of `mesosctl check`.
 
-A safety check produces a *refusal*: a problem that stops `bootstrap` because it would lose data or cannot work. This
-module turns the refusals into findings, so that the operator learns about them before running `bootstrap`.
+A failed safety check produces a *refusal*: a problem that stops `bootstrap`, because going on would lose data or cannot
+work. This module turns the refusals into findings of `mesosctl check`. The operator thus learns about them before
+running `bootstrap`.
 """
 
 from __future__ import annotations
@@ -23,9 +24,11 @@ def check_bootstrap_safety(
 ) -> Iterator[Problem]:
     """Yield a finding for each host that a refusal concerns, and an OK finding for each other host.
 
-    A refusal that concerns the whole cluster yields one finding, and then no host is reported as OK. `others` are the
-    findings of the other checks; errors among them are not repeated. `unchecked` has the facts of servers that are not
-    being checked themselves, but that the safety checks need.
+    A refusal that concerns the whole cluster yields one finding, and then no host is reported as OK. A refusal is
+    skipped if `other_findings`, the results of the other checks, already have the same error.
+
+    `facts` has the facts of the hosts that the operator has selected. `unselected_facts` covers the ZooKeeper and
+    master hosts that were not selected, because the safety checks need their facts too.
     """
     reported_errors = {
         (resolve_alias(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR
@@ -36,7 +39,8 @@ def check_bootstrap_safety(
     identity_refusals = identity.find_refusals(cluster, all_facts) or list(
         machines.find_duplicate_machines(cluster, all_facts)
     )
-    # `in_steps` lets the checks assume that ZooKeeper's members would be changed one at a time.
+    # `bootstrap` can add or remove ZooKeeper servers one at a time, but only if all servers are selected. `in_steps`
+    # tells the checks to assume this safe procedure.
     refusals = identity_refusals or safety_checks.find_refusals(
         cluster, facts, servers=unchecked or None, in_steps=not unchecked
     )

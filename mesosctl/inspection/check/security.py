@@ -1,10 +1,12 @@
 """The part of `mesosctl check` that looks for weaknesses in a secured cluster (one with TLS and passwords).
 
-It asks what a hostile app, agent or framework could do. There are three checks: keys of the inventory's `hardening`
-section that are off, hosts that run tasks next to servers (ZooKeeper, a master or Marathon), and credentials that agent
-hosts should not have. Each weakness, or *gap*, is a warning with a fix.
+The checks ask what a hostile app, agent or framework could do. They look for three kinds of weakness, or *gap*. Keys in
+the inventory's `hardening` section may be off. A host may run tasks next to a server, which means ZooKeeper, a master
+or Marathon. And an agent's host may have credentials that it does not need. Each gap is reported as a warning with a
+fix.
 
-`cluster.can(...)` tells whether the installed distribution of Mesos has a feature.
+`cluster.can(...)` tells whether the installed distribution of Mesos has a feature. A "group" is a group of Marathon
+apps.
 """
 
 from __future__ import annotations
@@ -26,7 +28,9 @@ _LIST_WIDTH = 60
 _FILE_OWNERS_NOTE = (
     "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
 )
-"""Added to advice that changes the Unix account of tasks, because existing files have the old owner."""
+"""Added to any advice that changes the Unix account of tasks, because existing files still belong to the old
+account.
+"""
 
 # Each of these makes a warning of one check, from a message and a fix.
 _hardening_gap = partial(Problem, "hardening-keys", (), severity=Severity.WARNING)
@@ -35,7 +39,7 @@ _exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNIN
 
 
 def check_security(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield the warnings of each of the three checks, or one OK finding for a check that has none.
+    """Yield the warnings of each of the three checks, or one OK finding for a check without warnings.
 
     Nothing is yielded for a cluster that is not secured, because there everybody can become root on the agents anyway.
     """
@@ -60,12 +64,17 @@ def _advise_opt_in(key: str, value: str = "true") -> str:
 
 
 def _advise_opt_in_with_task_user(hardening: Hardening, key: str) -> str:
-    """Return the advice to set a key that depends on `task_user`, and mention `task_user` if it is not set."""
+    """Return the advice to set a key that only works together with `task_user`.
+
+    If `task_user` is not set, the advice mentions that key too.
+    """
     return _advise_opt_in(key) if hardening.task_user else f"{_advise_opt_in(key)}; it needs `task_user`"
 
 
 def _check_task_separation(hardening: Hardening) -> Iterator[Problem]:
-    """Yield a gap for each key that would isolate tasks from the host or from other groups' apps, and is off."""
+    """Yield a gap for each key that is off, among those that isolate tasks from the host and from other groups'
+    apps.
+    """
     if not hardening.no_new_privileges:
         message = "tasks can use setuid programs, and outlive their app through cron"
         yield _hardening_gap(message, _advise_opt_in_with_task_user(hardening, "no_new_privileges"))
@@ -95,7 +104,7 @@ def _check_administrators(cluster: Cluster) -> Iterator[Problem]:
     """Yield a gap if the inventory declares Mesos credentials, but does not say which belong to administrators."""
     authentication = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and authentication:
-        # mesosctl's own credential, OPERATOR, has to be an administrator's.
+        # Leave OPERATOR out of the list. It is mesosctl's own credential, and has to remain an administrator's.
         admins = [
             name
             for name in authentication.credentials
@@ -134,7 +143,7 @@ def _check_task_accounts(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_node_key(cluster: Cluster) -> Iterator[Problem]:
-    """Yield a gap if the SSH key with which the masters log in to the other hosts allows more than is needed."""
+    """Yield a gap if the masters' SSH key for logging in to the other hosts allows more than is needed."""
     if not cluster.hardening.restrict_node_key:
         yield _hardening_gap(
             "the nodes' SSH key on the masters opens a root shell on every host", _advise_opt_in("restrict_node_key")
@@ -156,15 +165,16 @@ def _check_mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a warning for each way in which an agent's host holds, or once held, more than its own credential.
+    """Yield warnings if an agent's host has, or once had, more credentials than its own.
 
-    One way is a credential that all agents share. The other is a password of the servers that an agent's host once had,
-    and that has not been rotated since.
+    The first possible warning is about one credential that all agents share, instead of each having its own. The second
+    is about hosts that used to be servers, and may therefore know passwords that are still valid.
     """
+    # `cluster.vault` has the cluster's certificates and passwords.
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
 
-    # Only mesosctl's own Mesos supports separate logins.
+    # Only mesosctl's own implementation of Mesos can give each agent its own login.
     if not logins.are_used(cluster):
         yield _exposed_secret(
             "agents of Apache Mesos share one credential, and store the administrators' passwords in clear text",
@@ -172,6 +182,7 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         )
         return
 
+    # Each host reports whether its agent still uses the shared credential, and whether its master still accepts it.
     states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
     if not logins.agents_have_own_credentials(cluster):
         yield _exposed_secret(

@@ -28,7 +28,10 @@ def check_zookeeper_tls(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
 
 
 def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
-    """Return the finding's message and its fix. The first obstacle to TLS decides; without one, the fix is empty."""
+    """Return the finding's message and its fix.
+
+    The message describes the first obstacle to TLS that is found. If there is no obstacle, the fix is "".
+    """
     if custom_keys := tls.find_operator_settings(cluster):
         return (
             f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(custom_keys)}",
@@ -49,7 +52,8 @@ def _assess_encryption(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[st
     without_tls: list[str] = []
     for name, server in servers.items():
         has_zookeeper = server.ours or server.serves  # mesosctl has configured a server, or one is running
-        # Servers switch to TLS in phases. Only in the last one do they refuse plain connections from their peers.
+        # Servers switch to TLS in several phases. They accept plain connections from their peers until the last phase,
+        # REQUIRED.
         if has_zookeeper and tls.read_configured_phase(server) < TlsPhase.REQUIRED:
             without_tls.append(name)
     if without_tls:
