@@ -55,22 +55,22 @@ def compute_median_offset(facts: Mapping[str, Facts]) -> ClockOffset:
 def needs_measuring_again(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Whether some host's clock looks wrong, but was read too slowly to be sure."""
     median_clock = compute_median_offset(facts)
-    for host in facts.values():
-        looks_wrong = abs(host.clock - median_clock.least) > cluster.time.max_skew
-        certain_offset = _compute_offset_from_median(host, median_clock).certain
+    for host_facts in facts.values():
+        looks_wrong = abs(host_facts.clock - median_clock.least) > cluster.time.max_skew
+        certain_offset = _compute_offset_from_median(host_facts, median_clock).certain
         if looks_wrong and abs(certain_offset) <= cluster.time.max_skew:
             return True
     return False
 
 
-def judge_host(cluster: Cluster, name: str, everyone: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
+def judge_host(cluster: Cluster, name: str, facts_by_host: Mapping[str, Facts], median_clock: ClockOffset) -> Problem:
     """Return whether the clock of the host `name` is close enough to the median, as an OK result or an error.
 
     `facts_by_host` has the facts of all hosts that answered, and `median_clock` is the median of their offsets.
     """
     limit = cluster.time.max_skew
-    offset = _compute_offset_from_median(everyone[name], median_clock)
-    reference = f"the median of {len(everyone)} hosts"
+    offset = _compute_offset_from_median(facts_by_host[name], median_clock)
+    reference = f"the median of {len(facts_by_host)} hosts"
 
     if abs(offset.certain) > limit:
         text = f"{_describe_offset(offset.certain)} {reference}; the limit is {limit:g} s (time.max_skew)"
@@ -98,9 +98,11 @@ def judge_control_machine(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     )
 
 
-def _compute_offset_from_median(host: Facts, median_clock: ClockOffset) -> ClockOffset:
+def _compute_offset_from_median(host_facts: Facts, median_clock: ClockOffset) -> ClockOffset:
     """Return the range by which a host's clock is ahead of the median."""
-    return ClockOffset(host.clock - median_clock.most, host.clock + host.clock_uncertainty - median_clock.least)
+    return ClockOffset(
+        host_facts.clock - median_clock.most, host_facts.clock + host_facts.clock_uncertainty - median_clock.least
+    )
 
 
 def _describe_offset(seconds_ahead: float) -> str:

@@ -58,16 +58,16 @@ def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Proble
     """Return the result for a cluster that already has an edition."""
     # If the inventory has no `defaults` line, the edition's number was read from the cluster's hosts.
     owner = "cluster" if cluster.origins.omits_edition else "inventory"
-    present = f"the {owner} has edition {cluster.defaults} of the defaults"
+    current_edition = f"the {owner} has edition {cluster.defaults} of the defaults"
     notes = origins.describe_left_out(cluster.origins.left_out)  # why some of the edition's defaults are not applied
-    gained = _list_added_keys(cluster, facts)
-    if not gained:
-        return _make_ok_result("; ".join((present, *notes)))
+    added_keys = _list_added_keys(cluster, facts)
+    if not added_keys:
+        return _make_ok_result("; ".join((current_edition, *notes)))
 
     return Problem(
         "defaults",
         (),
-        "; ".join((present, f"edition {LATEST} also sets {', '.join(gained)}", *notes)),
+        "; ".join((current_edition, f"edition {LATEST} also sets {', '.join(added_keys)}", *notes)),
         f"{_explain_finalizing(facts)}set `defaults: {LATEST}` and run mesosctl bootstrap, which restarts no task. "
         f"{_DOCS_HINT}",
         severity=Severity.WARNING,

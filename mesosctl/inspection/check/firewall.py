@@ -40,9 +40,9 @@ def _make_exposure_warning(view: HostView, exposure: ExposedPort) -> Problem:
 def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
     """Check that the host's firewall lets the cluster's traffic in, either now or after `mesosctl bootstrap`."""
     cluster, host, facts = view.cluster, view.host, view.facts
-    active = facts.firewall.active
+    active_firewall = facts.firewall.active
 
-    if not active:
+    if not active_firewall:
         yield view.ok("firewall", "neither firewalld nor ufw is active")
     elif not rules.is_managed(cluster):
         # List the ports that other hosts of the cluster (`callers`) or users outside the cluster connect to.
@@ -53,15 +53,15 @@ def _check_cluster_admitted(view: HostView) -> Iterator[Problem]:
         )
         yield view.warning(
             "firewall",
-            f"{active} is active and not managed; this host needs the TCP ports {needed}",
+            f"{active_firewall} is active and not managed; this host needs the TCP ports {needed}",
             "open them yourself, or add `firewall: managed` to the inventory and run mesosctl bootstrap",
         )
     elif problems := opening.find_firewall_problems(cluster, host, facts):
         yield from (view.error("firewall", problem, fix) for problem, fix in problems)
     elif missing := rules.list_missing_rules(cluster, host, facts):
-        message = f"{active}: bootstrap will open {rules.summarize_rules(missing)}"
+        message = f"{active_firewall}: bootstrap will open {rules.summarize_rules(missing)}"
         # Missing rules are normal before the first bootstrap. On an installed host, they may already cut a service off.
         is_installed = bool(facts.enabled)  # mesosctl has enabled some service
         yield view.warning("firewall", message, "mesosctl bootstrap") if is_installed else view.ok("firewall", message)
     else:
-        yield view.ok("firewall", f"{active} has the cluster's rules")
+        yield view.ok("firewall", f"{active_firewall} has the cluster's rules")

@@ -177,23 +177,24 @@ def _check_docker(view: HostView) -> Problem:
         return view.ok("docker", "not needed")
 
     engine = view.facts.docker_engine
-    managed = docker_repository.choose_engine_source(view.cluster, view.facts) != "none"
-    if untrusted := registries.find_registries_untrusted_for_tokens(view.cluster, engine):
+    installs_docker = docker_repository.choose_engine_source(view.cluster, view.facts) != "none"
+    if untrusted_registries := registries.find_registries_untrusted_for_tokens(view.cluster, engine):
         return view.warning(
             "docker",
             f"Docker {engine.version} ignores docker.authorities when it asks for a token, so pulls from "
-            f"{', '.join(untrusted)} may fail with an unknown authority; Harbor and GitLab use tokens",
+            f"{', '.join(untrusted_registries)} may fail with an unknown authority; Harbor and GitLab use tokens",
             "update Docker to 29.5 or later; or add the authority to proxy.ca, which the whole host trusts",
         )
 
     reported_engine = view.facts.docker or (engine.description if engine.path else "")
-    if installed := docker.describe_existing_engine(view.cluster, view.facts) or reported_engine:
-        will_start = managed and engine.path and not engine.running
+    if engine_description := docker.describe_existing_engine(view.cluster, view.facts) or reported_engine:
+        will_start = installs_docker and engine.path and not engine.running
         return view.ok(
-            "docker", f"{installed}; it is stopped, and bootstrap will start it" if will_start else installed
+            "docker",
+            f"{engine_description}; it is stopped, and bootstrap will start it" if will_start else engine_description,
         )
 
-    if managed:
+    if installs_docker:
         return view.ok("docker", "will be installed")
     if not runs_containers:
         return view.ok("docker", "not wanted")
@@ -205,15 +206,17 @@ def _check_docker(view: HostView) -> Problem:
 
 
 def _check_memory(view: HostView) -> Problem:
-    need = SYSTEM_MB + sum(component.memory_mb(view.cluster) for component in components.list_components(view.host))
-    have = view.facts.memory_mb
-    if have < need:
+    needed_mb = SYSTEM_MB + sum(
+        component.memory_mb(view.cluster) for component in components.list_components(view.host)
+    )
+    total_mb = view.facts.memory_mb
+    if total_mb < needed_mb:
         return view.warning(
             "memory",
-            f"{have} MB; the host's roles need about {need} MB",
+            f"{total_mb} MB; the host's roles need about {needed_mb} MB",
             "add memory, remove roles, or lower zookeeper.heap",
         )
-    return view.ok("memory", f"{have} MB; the host's roles need about {need} MB")
+    return view.ok("memory", f"{total_mb} MB; the host's roles need about {needed_mb} MB")
 
 
 def _check_disk(view: HostView) -> Problem:
@@ -242,16 +245,16 @@ def check_cgroups(view: HostView) -> Problem:
     Clusterd needs cgroup v2 and certain flags. Apache Mesos needs v1, unless it is set up to use no control groups. The
     bundled agent works with either version, but needs the memory controller to enforce memory limits.
     """
-    cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
+    cgroup_version, agent = view.facts.cgroup, view.cluster.agent(view.host)
     # Only the bundled agent has the capability ANY_CGROUP_VERSION.
-    has_apache_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
+    has_apache_or_clusterd_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
-    is_clusterd = has_apache_agent and clusterd.runs_on(view.cluster, view.facts)
+    is_clusterd = has_apache_or_clusterd_agent and clusterd.runs_on(view.cluster, view.facts)
 
-    if is_clusterd and cgroup in ("v1", "hybrid"):
+    if is_clusterd and cgroup_version in ("v1", "hybrid"):
         return view.warning(
             "cgroups",
-            f"the control groups are {cgroup}, and Clusterd requires cgroup v2 since its release 0.6.0",
+            f"the control groups are {cgroup_version}, and Clusterd requires cgroup v2 since its release 0.6.0",
             "boot with the kernel argument systemd.unified_cgroup_hierarchy=1, unless your release supports cgroup v1",
         )
     if is_clusterd and (missing := clusterd.list_missing_flags(view.cluster, view.host)):
@@ -261,8 +264,8 @@ def check_cgroups(view: HostView) -> Problem:
             "set `distribution: {name: clusterd, mirror: none}`, which sets these flags",
         )
 
-    needs_cgroup_v1 = has_apache_agent and not is_clusterd and not without_cgroups
-    if cgroup == "v2" and needs_cgroup_v1:
+    needs_cgroup_v1 = has_apache_or_clusterd_agent and not is_clusterd and not without_cgroups
+    if cgroup_version == "v2" and needs_cgroup_v1:
         return view.error(
             "cgroups",
             "there is only cgroup v2, and with these settings the agent of Apache Mesos needs cgroup v1 to start",
@@ -272,16 +275,16 @@ def check_cgroups(view: HostView) -> Problem:
             "runs Docker apps on cgroup v2: distribution: clusterd",
         )
 
-    enforces_mem = view.host.has(Role.AGENT) and not has_apache_agent and view.cluster.tasks.enforce_mem
-    if cgroup and enforces_mem and not view.facts.memory_cgroup:
+    enforces_mem = view.host.has(Role.AGENT) and not has_apache_or_clusterd_agent and view.cluster.tasks.enforce_mem
+    if cgroup_version and enforces_mem and not view.facts.memory_cgroup:
         return view.warning(
             "cgroups",
             "the memory controller is missing or read-only, so `tasks.enforce_mem` has no effect on this host",
             "boot with the kernel argument cgroup_enable=memory; in a container, make /sys/fs/cgroup writable",
         )
 
-    if cgroup or not view.host.has(Role.AGENT):
-        return view.ok("cgroups", cgroup or "not needed")
+    if cgroup_version or not view.host.has(Role.AGENT):
+        return view.ok("cgroups", cgroup_version or "not needed")
     return view.error(
         "cgroups",
         "no control groups are mounted at /sys/fs/cgroup",

@@ -73,16 +73,18 @@ def _find_wrong_names(view: HostView) -> Iterator[Problem]:
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
     # A name can resolve to several addresses. Only the first one matters, because programs use that address.
-    wrong = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
-    if not wrong:
+    wrong_hosts = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
+    if not wrong_hosts:
         return
 
-    descriptions = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
+    descriptions = [
+        f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong_hosts
+    ]
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
-    has_right_lines = all(host.address in resolved[host.name] for host in wrong)
+    also_resolve_to_right_address = all(host.address in resolved[host.name] for host in wrong_hosts)
     # `cluster.hosts_file` is true if mesosctl manages /etc/hosts. `has_line(host)` is true if mesosctl then writes a
     # line for `host` into the file.
-    if view.cluster.hosts_file and not has_right_lines and any(map(has_line, wrong)):
+    if view.cluster.hosts_file and not also_resolve_to_right_address and any(map(has_line, wrong_hosts)):
         fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _format_first_few(descriptions), fix)
 
@@ -96,7 +98,7 @@ def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
     unresolved = [
         name for name, addresses in view.facts.names.items() if not addresses and _has_known_address(view, name)
     ]
-    is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
+    cloud_init_drops_names = view.cluster.hosts_file and view.facts.cloud_init_hosts
 
     if unresolved and not view.cluster.hosts_file:
         yield view.error(
@@ -106,13 +108,13 @@ def _find_unresolved_names(view: HostView) -> Iterator[Problem]:
         yield view.error(
             "names", f"{_format_first_few(dns_names)} cannot be resolved", "check its name server (/etc/resolv.conf)"
         )
-    elif lost := [name for name in unresolved if _was_written_to_hosts_file(view, name)]:
+    elif lost_names := [name for name in unresolved if _was_written_to_hosts_file(view, name)]:
         fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (
-            f"; {CLOUD_INIT_ADVICE}" if is_rewritten else ""
+            f"; {CLOUD_INIT_ADVICE}" if cloud_init_drops_names else ""
         )
-        verb = "resolves" if len(lost) == 1 else "resolve"
-        yield view.error("names", f"{_format_first_few(lost)} no longer {verb}", fix)
-    elif is_rewritten:
+        verb = "resolves" if len(lost_names) == 1 else "resolve"
+        yield view.error("names", f"{_format_first_few(lost_names)} no longer {verb}", fix)
+    elif cloud_init_drops_names:
         yield view.warning(
             "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT_ADVICE
         )
@@ -185,13 +187,13 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
     port. A blocked connection is not reported if `bootstrap` will open the port in the other host's firewall.
     """
     port_probes = view.facts.port_probes
-    reached = 0
+    open_count = 0
     refused: list[tuple[Host, Port]] = []
     unanswered: list[tuple[Host, Port]] = []
     for other, port in list_outgoing_connections(view.cluster, view.host):
         outcome = port_probes.get((other.address, port.number))
         if outcome == "open":
-            reached += 1
+            open_count += 1
         if other.name not in view.everyone:
             # That host did not answer mesosctl either, so a firewall is not the likely cause.
             continue
@@ -204,9 +206,9 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
         elif outcome == "refused" and listens_for_others(view.everyone[other.name], port.number):
             refused.append((other, port))
 
-    unopened = _find_ports_bootstrap_opens(view, [*unanswered, *refused])
-    unanswered = [target for target in unanswered if target not in unopened]
-    refused = [target for target in refused if target not in unopened]
+    opened_by_bootstrap = _find_ports_bootstrap_opens(view, [*unanswered, *refused])
+    unanswered = [target for target in unanswered if target not in opened_by_bootstrap]
+    refused = [target for target in refused if target not in opened_by_bootstrap]
 
     if unanswered:
         yield view.error(
@@ -221,8 +223,8 @@ def _check_connections(view: HostView) -> Iterator[Problem]:
             "open the ports in that host's firewall, or make the service listen on the host's address",
         )
     if not unanswered and not refused:
-        later = f"; bootstrap will open {len(unopened)} more" if unopened else ""
-        yield view.ok("node-ports", f"{reached} connections to services on other hosts{later}")
+        later = f"; bootstrap will open {len(opened_by_bootstrap)} more" if opened_by_bootstrap else ""
+        yield view.ok("node-ports", f"{open_count} connections to services on other hosts{later}")
 
 
 def _find_ports_bootstrap_opens(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
@@ -272,8 +274,8 @@ def _check_package_sources(view: HostView) -> Iterator[Problem]:
         yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
         return
 
-    unoffered = list(_find_missing_packages(view))
-    yield from unoffered
+    missing_package_errors = list(_find_missing_packages(view))
+    yield from missing_package_errors
     for address, reason in failed.items():
         yield view.error(
             "package-source",
@@ -286,7 +288,7 @@ def _check_package_sources(view: HostView) -> Iterator[Problem]:
         yield view.warning(
             "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
         )
-    elif not failed and not unoffered:
+    elif not failed and not missing_package_errors:
         servers = sorted({address.split("/")[2] for address in sources})  # the HOST of SCHEME://HOST/PATH
         yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
 

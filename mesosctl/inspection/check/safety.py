@@ -20,7 +20,10 @@ from mesosctl.tasks.safety_checks import identity, machines
 
 
 def check_bootstrap_safety(
-    cluster: Cluster, facts: Mapping[str, Facts], others: Sequence[Problem], unchecked: Mapping[str, Facts]
+    cluster: Cluster,
+    facts: Mapping[str, Facts],
+    other_findings: Sequence[Problem],
+    unselected_facts: Mapping[str, Facts],
 ) -> Iterator[Problem]:
     """Yield a finding for each host that a refusal concerns, and an OK finding for each other host.
 
@@ -31,9 +34,9 @@ def check_bootstrap_safety(
     master hosts that were not selected, because the safety checks need their facts too.
     """
     reported_errors = {
-        (resolve_alias(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR
+        (resolve_alias(finding.id), finding.hosts) for finding in other_findings if finding.severity is Severity.ERROR
     }
-    all_facts = {**unchecked, **facts}
+    all_facts = {**unselected_facts, **facts}
 
     # If a host belongs to another cluster or is listed twice, the other safety checks would give misleading advice.
     identity_refusals = identity.find_refusals(cluster, all_facts) or list(
@@ -42,7 +45,7 @@ def check_bootstrap_safety(
     # `bootstrap` can add or remove ZooKeeper servers one at a time, but only if all servers are selected. `in_steps`
     # tells the checks to assume this safe procedure.
     refusals = identity_refusals or safety_checks.find_refusals(
-        cluster, facts, servers=unchecked or None, in_steps=not unchecked
+        cluster, facts, servers=unselected_facts or None, in_steps=not unselected_facts
     )
 
     for refusal in refusals:

@@ -183,19 +183,19 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         return
 
     # Each host reports whether its agent still uses the shared credential, and whether its master still accepts it.
-    states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
+    login_facts = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
     if not logins.agents_have_own_credentials(cluster):
         yield _exposed_secret(
             "agents share one credential, because the inventory decides who may register",
             "remove mesos.authentication.agents, and `register_agents` and `permissive` from the ACLs",
         )
-    elif sharing := [name for name, state in states.items() if state.uses_shared]:
+    elif sharing_hosts := [name for name, host_logins in login_facts.items() if host_logins.uses_shared]:
         yield _exposed_secret(
-            f"the agents' shared credential is still in use on {host_list(sharing, _LIST_WIDTH)}",
+            f"the agents' shared credential is still in use on {host_list(sharing_hosts, _LIST_WIDTH)}",
             "run: mesosctl bootstrap",
         )
-    elif any(state.accepts_shared for state in states.values()):
-        can_roll_back = any(state.rollback_needs_shared for state in states.values())
+    elif any(host_logins.accepts_shared for host_logins in login_facts.values()):
+        can_roll_back = any(host_logins.rollback_needs_shared for host_logins in login_facts.values())
         yield _exposed_secret(
             "the masters still accept the credential that all agents shared",
             "once you no longer need to roll back: mesosctl upgrade --finalize"
@@ -203,8 +203,8 @@ def _check_agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> It
             else "run: mesosctl bootstrap",
         )
 
-    if exposed := cluster.vault.exposed_to:
+    if former_servers := cluster.vault.exposed_to:
         yield _exposed_secret(
-            f"{host_list(exposed, _LIST_WIDTH)} once held the current password of the operator or of ZooKeeper",
+            f"{host_list(former_servers, _LIST_WIDTH)} once held the current password of the operator or of ZooKeeper",
             "once you no longer need to roll back: mesosctl secure --rotate",
         )
