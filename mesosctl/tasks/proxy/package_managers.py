@@ -1,8 +1,11 @@
 """Sets the proxy of apt, dnf and yum.
 
-The proxy applies to all repositories, whereas the manual installation guide that mesosctl automates sets it for only
-one. For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5). `TOOL`, at the end, also tells `proxy
-show`, `proxy test` and `init --from` how to handle the package managers (see `tool.py`).
+The proxy applies to all repositories. (docs/install-guide.md, which describes the manual setup, configures only one
+repository.) For the formats, see apt.conf(5), apt-transport-http(1) and dnf.conf(5).
+
+The module also serves three commands. `proxy show` compares the settings with the inventory, `proxy test` checks which
+addresses a package manager reaches through the proxy, and `init --from` reads the proxy of a host that was set up by
+hand. `TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -41,9 +44,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
-    """Return our file for apt, or its removal.
+    """Return the desired state of mesosctl's file for apt: written, or removed if apt gets no proxy.
 
-    Notifying `apt-lists` makes the next installation run `apt-get update`.
+    If the file changes, `notify` marks apt's package lists as outdated, so that the next installation runs `apt-get
+    update` first.
     """
     content = apt_conf(cluster, facts.proxy_files.apt_hosts)
     if not content:
@@ -56,9 +60,10 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
 
 @once_per_cluster
 def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
-    """Return the text of our file for apt, or "" if apt gets no proxy.
+    """Return the text of mesosctl's file for apt, or "" if apt gets no proxy.
 
-    `source_hosts` are the servers of the host's package sources. Those that `no_proxy` covers are listed as exceptions.
+    `source_hosts` are the servers of the host's package sources. apt cannot bypass the proxy for a whole domain, so
+    each of these servers that matches `no_proxy` is listed by name.
     """
     proxy = cluster.proxy
     if not proxy.configured or not proxy.tools.packages:
@@ -68,7 +73,7 @@ def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
 
 @once_per_cluster
 def dnf_conf(cluster: Cluster) -> str:
-    """Return our lines in dnf.conf or yum.conf, or "" if the package manager gets no proxy."""
+    """Return mesosctl's lines in dnf.conf or yum.conf, or "" if the package manager gets no proxy."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
     if not url or not proxy.tools.packages:
@@ -91,8 +96,8 @@ def _list_declared_for_dnf(cluster: Cluster, files: ProxyFiles) -> dict[str, str
 def _find_excuse_for_apt(cluster: Cluster, target: str) -> str:
     """Return why apt cannot be told to reach `target` directly, or "" if it can.
 
-    `proxy test` then accepts that apt uses the proxy. apt's exceptions can only be single names and addresses, not
-    domains or networks.
+    If there is such a reason, `proxy test` tolerates that apt uses the proxy. apt can bypass the proxy only for single
+    names and addresses, not for domains or networks.
     """
     if is_address(target):
         return excuse_networks(cluster, target)
@@ -124,9 +129,9 @@ else
 	done
 fi
 """  # noqa: E501
-"""The part of `proxy show` that reads the settings of apt, or else those of dnf.
+"""The part of `proxy show` that reads apt's settings, or dnf's on a host without apt.
 
-`tell` and `setting`, which the surrounding script defines, report a value to mesosctl.
+`tell` and `setting` are functions of the surrounding script. Each reports a value to mesosctl.
 """
 
 _TRY_APT = r"""
@@ -135,9 +140,10 @@ try_apt() {
 		download-file "$1" "$_folder/apt.$2" | saw apt "$1"
 }
 """
-"""The part of `proxy test` that runs apt's downloader.
+"""The part of `proxy test` that runs apt's downloader. `$1` is the address, and `$2` its number in the list.
 
-`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+`run` runs a command without a network, so the command fails. `saw` reports the command's output, which shows whether
+the command tried to reach the server or the proxy.
 """
 
 _TRY_DNF = r"""
@@ -150,8 +156,8 @@ try_dnf() {
 """The part of `proxy test` that runs dnf."""
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`. `beside` runs a function in the
-# background.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="packages",
     resources=resources,
@@ -164,7 +170,7 @@ TOOL = ProxyTool(
             list_declared=_list_declared_for_apt,
             unordered_keys=("DIRECT",),
         ),
-        # The script of apt also reads the settings of dnf.
+        # dnf needs no script of its own, because `_SHOW_SCRIPT` above reads its settings too.
         SettingsReader(name="dnf", position=50, script="", list_declared=_list_declared_for_dnf),
     ),
     probes=(
@@ -173,6 +179,7 @@ TOOL = ProxyTool(
             position=50,
             command="/usr/lib/apt/apt-helper",
             functions=_TRY_APT,
+            # `beside` runs a function in the background.
             call='beside try_apt "$_address" $_number',
             find_excuse=_find_excuse_for_apt,
         ),

@@ -1,9 +1,11 @@
-"""Brings a changed proxy to the services that use it: the Mesos agent, the ingress and Alertmanager.
+"""Applies a changed proxy to the services that use it: the Mesos agent, the ingress and Alertmanager.
 
-This is for `mesosctl proxy set` and `proxy unset`, which must change nothing else. `bootstrap` does not need it,
-because it configures these services in full. Each function returns the resources (desired states of a host) that hold a
-service's proxy settings, and the service itself if it has to restart for them. None of the functions installs or starts
-a service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
+`mesosctl proxy set` and `proxy unset` use this module, because they must change only the proxy settings. `bootstrap`
+configures these services completely, and so does not need the module.
+
+Each function returns resources, which describe a host's desired state. They are the files with a service's proxy
+settings, and the service itself if it must restart to read them. No function installs a service, or starts a stopped
+service. `facts.enabled` lists the services that mesosctl has already enabled on the host.
 """
 
 from __future__ import annotations
@@ -27,9 +29,10 @@ def agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def ingress_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the settings file of an ingress that orders certificates through the proxy.
+    """Return the settings file of the ingress (the reverse proxy for apps), if the ingress orders ACME certificates.
 
-    The settings refer to certificate files, so those that the host does not have yet are returned too.
+    The ingress reaches the ACME server through the proxy. Its settings file also refers to certificate files, so any
+    certificate file that the host does not have yet is returned too.
     """
     if not (host.has(Role.INGRESS) and cluster.settings(Ingress).acme and ingress_service.SERVICE in facts.enabled):
         return []
@@ -59,6 +62,6 @@ def alertmanager_resources(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def _may_run(service: str, facts: Facts) -> bool:
     """Return whether a service may be running.
 
-    Only systemd reports what is running now, so any service that mesosctl has ever started counts too.
+    `facts.running` is known only on hosts with systemd. So a service also counts if mesosctl has ever started it.
     """
     return service in facts.running or service in facts.started

@@ -1,8 +1,10 @@
 """Sets the proxy variables of login shells, such as `http_proxy`, in /etc/profile.d/proxy.sh.
 
-This is the chapter "Proxy" of docs/install-guide.md. `TOOL`, at the end, also tells `proxy show`, `proxy test` and
-`init --from` how to handle the variables (see `tool.py`). `proxy test` checks them by running curl and Python, which
-have no proxy settings of their own.
+This automates the chapter "Proxy" of docs/install-guide.md.
+
+The module also serves three commands. `proxy show` compares the variables with the inventory. `proxy test` checks which
+addresses are reached through the proxy, by running curl and Python, which have no proxy settings besides the variables.
+`init --from` reads the proxy of a host that was set up by hand. `TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -28,8 +30,8 @@ PROFILE = "/etc/profile.d/proxy.sh"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the file in /etc/profile.d that exports the variables."""
-    # The agent's launcher reads this file too, and tasks inherit the variables.
+    """Return the desired state of the file that exports the variables: written, or removed if shells get no proxy."""
+    # The Mesos agent also reads this file when it starts, and passes the variables on to its tasks.
     services_to_restart = (runtime_programs.AGENT.service,) if host.has(Role.AGENT) else ()
 
     if not cluster.proxy.configured or not cluster.proxy.tools.profile:
@@ -43,7 +45,7 @@ def _render_profile(cluster: Cluster) -> str:
 
 
 def list_variables(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
-    """Return the declared variables in lower case, as `proxy show` prints them."""
+    """Return the lower-case variables that `proxy show` expects a login shell to have, with credentials hidden."""
     variables = {f"{scheme}_proxy": url for scheme, url in list_shown_urls(cluster).items()}
     return variables | {"no_proxy": no_proxy.format_for_environment(cluster)}
 
@@ -55,7 +57,7 @@ done
 """
 """The part of `proxy show` that reads the variables.
 
-The surrounding script defines the functions. `as_login` runs a command with the variables of root's login shell, and
+It uses functions of the surrounding script. `as_login` runs a command with the variables of root's login shell, and
 `setting` reports a value to mesosctl.
 """
 
@@ -64,7 +66,8 @@ try_curl() { run curl -sv -o /dev/null --max-time 5 "$1" | saw curl "$1"; }
 """
 """The part of `proxy test` that runs curl.
 
-`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+`run` runs curl without a network, so curl fails. `saw` reports curl's output, which shows whether curl tried to reach
+the server or the proxy.
 """
 
 _TRY_PYTHON = r"""
@@ -84,11 +87,11 @@ for address in sys.argv[2:]:
 ' "$n" $addresses
 }
 """
-"""The part of `proxy test` that runs Python."""
+"""The part of `proxy test` that asks Python's urllib whether it would use the proxy for each address."""
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that Python
-# cannot bypass the proxy for a whole network.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="profile",
     resources=resources,
@@ -105,6 +108,7 @@ TOOL = ProxyTool(
             command="curl",
             functions=_TRY_CURL,
             is_reported_if_missing=True,
+            # curl must also bypass the proxy for mesosctl's default exceptions, such as a cloud's metadata address.
             obeys_built_in_exceptions=True,
         ),
         RouteProbe(
@@ -115,6 +119,7 @@ TOOL = ProxyTool(
             phase=ProbePhase.ONCE,
             call="try_python",
             obeys_built_in_exceptions=True,
+            # Python cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),
     ),

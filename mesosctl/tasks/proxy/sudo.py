@@ -40,13 +40,14 @@ fi
 """
 """The part of `proxy show` that finds out which variables sudo keeps.
 
-It sets each variable to a dummy value, and runs `sudo env`. If sudo refuses root, nothing is reported. `tell` and
-`setting`, which the surrounding script defines, report a value to mesosctl.
+The script sets each variable to a dummy value, and looks for that value in the output of `sudo env`. If root is not
+allowed to use sudo, the script reports nothing. `tell` and `setting` are functions of the surrounding script, and each
+reports a value to mesosctl.
 """
 
 
-# Unlike other tools, this one does not tell `init --from` where to look for a proxy, because sudo's files contain no
-# proxy URL. `takeover/proxy.py` decides by itself whether to turn `proxy.tools.sudo` on.
+# Other tools also list files in which `init --from` can find the proxy of a host that was set up by hand. sudo's files
+# contain no proxy URL, so sudo lists none. `takeover/proxy.py` decides by itself whether to turn on `proxy.tools.sudo`.
 TOOL = ProxyTool(
     switch="sudo",
     resources=resources,

@@ -1,23 +1,27 @@
-"""`ProxyTool` describes a tool that can use a proxy, such as wget: everything that mesosctl knows about it.
+"""`ProxyTool` describes a tool that can use a proxy, such as wget: everything that mesosctl knows about the tool.
 
-The commands loop over the list in `tools.py`, and each reads one part of the description:
+`tools.py` lists all descriptions. Each of these commands loops over the list, and uses one part of a description:
 
-    bootstrap, proxy set, proxy unset    ProxyTool.resources
-    check, render                        ProxyTool.exposes_login_in, ProxyTool.find_warnings
-    proxy show                           SettingsReader
-    proxy test                           RouteProbe
-    init --from (the takeover)           Takeover
+    bootstrap, proxy set, proxy unset    ProxyTool.resources           writes the tool's settings
+    check, render                        ProxyTool.exposes_login_in    warns of readable credentials
+                                         ProxyTool.find_warnings       warns of settings that cannot work
+    proxy show                           SettingsReader                reads the settings back from a host
+    proxy test                           RouteProbe                    tries whether an address goes through the proxy
+    init --from                          Takeover                      finds the proxy on a host set up by hand
+
+One tool may cover several programs, each with its own reader and probe. The tool `packages` covers apt and dnf.
 
 `verify` does not use the list. It has its own expectations, so that it can find a mistake in a description.
 
-Some fields hold POSIX shell code, which runs on the hosts as root. A newline at its start is dropped. It can call:
+Some fields hold POSIX shell code, which runs on the hosts as root. The code may begin with a newline, which is dropped.
+It can call these functions:
 
-    has COMMAND          whether the command is installed
+    has COMMAND          tests whether the command is installed
     as_login COMMAND...  runs a command with the variables of root's login shell
     tell KEY VALUE       sends a line back to mesosctl
-    setting NAME KEY     in `proxy show`: sends its input as the value of one of a program's settings
+    setting NAME KEY     in `proxy show`: reports its standard input as the value of KEY in the program NAME
     run COMMAND...       in `proxy test`: runs a command without a network
-    saw NAME ADDRESS     in `proxy test`: sends the lines of its input that name a host, as a program's result
+    saw NAME ADDRESS     in `proxy test`: reads the output of the program NAME, and reports the lines that name a host
 """
 
 from __future__ import annotations
@@ -38,7 +42,10 @@ from mesosctl.tasks.common import no_proxy
 HIDDEN = "***"
 """What `proxy show` prints in place of the proxy's user name and password."""
 LAST = 1000
-"""The default `position`, which puts a tool last in `proxy show` and `proxy test`. Ties keep the order of `TOOLS`."""
+"""The default `position`, which puts a program last in the output of `proxy show` and `proxy test`.
+
+Programs with the same position keep the order that they have in `tools.py`.
+"""
 
 _ASSIGNMENT = re.compile(
     r"""\b(https?|ftp|no)_?proxy["']?\s*[=:]\s*["']?([^\s"',;]+(?:,\s*[^\s"',;]+)*)""", re.IGNORECASE
@@ -58,8 +65,8 @@ def list_shown_urls(cluster: Cluster) -> dict[str, str]:
 def excuse_networks(cluster: Cluster, target: str) -> str:
     """Return why a tool cannot reach `target` directly, or "" if it can.
 
-    This is a `RouteProbe.find_excuse` for tools whose list of exceptions cannot hold networks such as 10.0.0.0/8. Such
-    a tool still uses the proxy for an IP address that `no_proxy` covers only with a network.
+    This is a `RouteProbe.find_excuse` for tools that cannot bypass the proxy for a whole network. If `no_proxy` has
+    10.0.0.0/8, such a tool still uses the proxy for 10.1.2.3, unless that address is listed too.
     """
     if is_address(target) and target not in no_proxy.list_exact_hosts(cluster):
         return "this tool supports only addresses, not networks"
@@ -69,7 +76,8 @@ def excuse_networks(cluster: Cluster, target: str) -> str:
 def find_assignments(path: str, text: str) -> Iterator[tuple[str, str]]:
     """Yield the kind and the value of each setting like `https_proxy=URL` or `"noProxy": "NAMES"` in a file.
 
-    The kind is `http`, `https`, `ftp` or `no`. `path` is unused, and only there for `Takeover.find_settings`.
+    The kind is `http`, `https`, `ftp` or `no`. `path` is not used. It is there because this function is the default for
+    `Takeover.find_settings`.
     """
     for match in _ASSIGNMENT.finditer(text):
         kind, value = match[1].lower(), match[2]
@@ -83,7 +91,7 @@ class SettingsReader:
     """How `proxy show` reads the settings of one program, and what it expects them to be."""
 
     name: str
-    """The heading of its settings, such as `wget`."""
+    """The program's name, such as `wget`. It is the heading of the program's settings in the output."""
     position: int = LAST
     script: str
     """Shell code that runs `tell tool NAME` if the program is installed, and pipes each value to `setting NAME KEY`."""
@@ -92,10 +100,11 @@ class SettingsReader:
     list_declared: Callable[[Cluster, ProxyFiles], Mapping[str, str]]
     """Returns the values that the inventory declares, by key. It is called only if the tool is switched on."""
     parse_settings: Callable[[PrintedValues], Mapping[str, str]] = lambda answer: {}
-    """Returns further values from a host's answer, for a format that the script cannot parse."""
+    """Returns further settings from the host's output, for a file format that the script cannot parse itself."""
     unordered_keys: tuple[str, ...] = ()
     """The keys whose values are lists of words in any order."""
     is_always_installed: bool = False
+    """If true, the script need not run `tell tool NAME`."""
     waits_for_restart: Callable[[Cluster, ProxyFiles, str, str, str], bool] | None = None
     """Decides whether a setting differs from the declared one only because the program has not been restarted yet.
 
@@ -111,20 +120,24 @@ class ProbePhase(Enum):
     ONCE = auto()
     """Runs once, for a probe that tries all addresses itself."""
     ASK_SERVICE = auto()
-    """For a probe that only asks a service for its settings. It also runs on hosts where `run` cannot work."""
+    """For a probe that only asks a service for its settings. It even runs on hosts where `run` cannot cut the
+    network.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class RouteProbe:
     """How `proxy test` finds out whether one program reaches an address directly or through the proxy.
 
-    The program is run without a network, so it fails, and its error names the server that it tried to reach.
-    `inspection/proxy/proxy_routes.py` knows the usual messages. A probe may also state the route itself, with
-    `tell saw "NAME ADDRESS direct"` or `tell saw "NAME ADDRESS via HOST:PORT"`.
+    The program is run without a network, so it fails. Its error message names the server that it tried to reach, which
+    is either the proxy or the address. `inspection/proxy/proxy_routes.py` parses the usual messages.
+
+    A probe may also state the route itself, with `tell saw "NAME ADDRESS direct"` or `tell saw "NAME ADDRESS via
+    HOST:PORT"`.
     """
 
     name: str
-    """The heading of its column, such as `wget`."""
+    """The program's name, such as `wget`. It is the heading of the program's column in the output."""
     position: int = LAST
     command: str
     """The command that must be installed, or the absolute path of a program."""
@@ -132,17 +145,17 @@ class RouteProbe:
     """Shell functions, usually one like `try_COMMAND() { run COMMAND "$1" | saw NAME "$1"; }`. `$1` is the address."""
     phase: ProbePhase = ProbePhase.EACH_ADDRESS
     call: str = ""
-    """The shell statement that starts the probe. Without one, `try_COMMAND` is called for each address."""
+    """The shell statement that starts the probe. If it is empty, `try_COMMAND` is called for each address."""
     speaks_git: bool = False
-    """Whether it tries the git:// addresses instead of the others."""
+    """Whether the probe tries the git:// addresses instead of the http:// and https:// addresses."""
     is_reported_if_missing: bool = False
-    """Whether `proxy test` says that the program is not installed."""
+    """Whether `proxy test` mentions the program if it is not installed, instead of silently leaving it out."""
     reads_variables: bool = True
-    """Whether the program falls back to variables such as `http_proxy` when its own key in `proxy.tools` is off."""
+    """Whether the program falls back to variables such as `http_proxy` if its tool is switched off in `proxy.tools`."""
     obeys_built_in_exceptions: bool = False
-    """Whether the program must bypass the proxy for the built-in exceptions, such as the cloud's metadata address.
+    """Whether the program must bypass the proxy for the addresses that mesosctl adds to `no_proxy` by itself.
 
-    If false, either route is accepted for them.
+    An example is a cloud's metadata address. If false, the program may reach these addresses either way.
     """
     find_excuse: Callable[[Cluster, str], str] = lambda cluster, target: ""
     """Returns why the program cannot be told to reach a name or an address directly, or "" if it can.
@@ -150,7 +163,10 @@ class RouteProbe:
     With such a reason, `proxy test` accepts that the program uses the proxy.
     """
     find_proxy: Callable[[PrintedValues, str], str | None] | None = None
-    """For a program that is not run: returns its proxy for a URL as HOST:PORT, "" for none, or None if unknown."""
+    """For a service that is only asked for its settings: returns the proxy that the service would use for a URL.
+
+    The arguments are the host's output and the URL. The result is HOST:PORT, "" for no proxy, or None if unknown.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -160,30 +176,33 @@ class Takeover:
     files: tuple[str, ...]
     """The files to fetch, which may have the shell's wildcards."""
     path_pattern: str
-    """A regular expression for the paths of the tool's files, among all that were fetched."""
+    """A regular expression that picks this tool's files out of the files that were fetched for all tools."""
     find_settings: Callable[[str, str], Iterable[tuple[str, str]]] = find_assignments
-    """Takes a path and its text without comments. Yields a kind (`http`, `https`, `ftp` or `no`) with each value."""
+    """Yields a pair (kind, value) for each proxy setting in a file. The kind is `http`, `https`, `ftp` or `no`.
+
+    The arguments are the file's path, and its text without comments.
+    """
 
 
 @dataclass(frozen=True, kw_only=True)
 class ProxyTool:
     """A tool that mesosctl configures for the proxy.
 
-    `readers`, `probes` and `takeover` are optional. A command skips the tools that lack the field which it reads.
+    `readers`, `probes` and `takeover` are optional. For example, `proxy test` skips a tool that has no `probes`.
     """
 
     switch: str
-    """Its key below `proxy.tools` in the inventory, which is also its field in `ProxyTools`."""
+    """The tool's on/off key below `proxy.tools` in the inventory."""
     role: Role | None = None
-    """The role of the hosts that get its settings, or None for all hosts."""
+    """The role of the hosts that get the tool's settings, or None for all hosts."""
     resources: Callable[[Cluster, Host, Facts], list[Resource]]
-    """Returns its files on a host.
+    """Returns the desired state of the tool's files on a host.
 
-    It is also called when the tool is switched off, or the inventory has no proxy. It then returns a `FileReverted` or
-    an empty `Block` for each file, which restores what the host had before.
+    The function is also called if the tool is switched off, or if the inventory has no proxy. It then returns a
+    `FileReverted` or an empty `Block` for each file, which restores what the host had before.
     """
     exposes_login_in: str = ""
-    """The names of its files that hold the proxy's credentials and that every user can read."""
+    """The names of the tool's files in which every user can read the proxy's credentials."""
     find_warnings: Callable[[Cluster], list[str]] = lambda cluster: []
     """Returns a sentence for each setting that the tool cannot work with. It is called only if the tool is on."""
     readers: tuple[SettingsReader, ...] = ()

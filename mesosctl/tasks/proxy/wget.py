@@ -1,8 +1,11 @@
 """Sets wget's proxy, with a block of lines in /etc/wgetrc and in the .wgetrc of each user in `proxy.users`.
 
-This is the chapter "Wget Proxy" of docs/install-guide.md. wget2, which Fedora installs as wget, has a file of its own.
-For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1). `TOOL`, at the end, also tells `proxy show`,
-`proxy test` and `init --from` how to handle wget (see `tool.py`).
+This automates the chapter "Wget Proxy" of docs/install-guide.md. wget2, which Fedora installs as wget, reads
+/etc/wget2rc instead. For the formats, see "Wgetrc Commands" in wget's manual, and wget2(1).
+
+The module also serves three commands. `proxy show` compares wget's settings with the inventory, `proxy test` checks
+which addresses wget reaches through the proxy, and `init --from` reads the proxy of a host that was set up by hand.
+`TOOL`, at the end, registers all of this.
 """
 
 from __future__ import annotations
@@ -28,7 +31,7 @@ WGET2RC = "/etc/wget2rc"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return our blocks in the files of wget, wget2 and each user. They are empty if wget gets no proxy."""
+    """Return mesosctl's blocks in the files of wget, wget2 and each user. An empty block is removed from its file."""
     is_on = cluster.proxy.configured and cluster.proxy.tools.wget
     wgetrc = _render_wgetrc(cluster) if is_on else ""
     wget2rc = _render_wget2rc(cluster) if is_on else ""
@@ -53,9 +56,9 @@ def _render_wget2rc(cluster: Cluster) -> str:
     proxy = cluster.proxy
     username, password = proxy.username or "", proxy_url.password(proxy)
 
-    # wget2 takes the proxy's URLs from the variables of login shells (`tools.profile`), but not the credentials. It
-    # prints a warning if its file has a list of exceptions. So the file gets the URLs and exceptions only if those
-    # variables are switched off.
+    # wget2 can take the proxy's URLs and `no_proxy` from the variables of login shells, but it needs the credentials in
+    # its file. That is the better way, because wget2 prints a warning if its file sets `no_proxy`. So the file gets all
+    # settings only if the variables are switched off (`tools.profile`).
     if proxy.tools.profile:
         return render(WGET2RC, http="", https="", no_proxy="", username=username, password=password)
 
@@ -70,7 +73,7 @@ def _render_wget2rc(cluster: Cluster) -> str:
 
 
 def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
-    """Return the declared settings. A wgetrc uses the same names as the variables of a shell."""
+    """Return the settings that `proxy show` expects wget to have. Their names are the same as the shell variables'."""
     return shells.list_variables(cluster, files) | {"use_proxy": "on"}
 
 
@@ -115,12 +118,13 @@ try_wget() {
 """  # noqa: E501
 """The part of `proxy test` that runs wget.
 
-`run` runs a command without a network, and `saw` reports its output, which shows the server that it tried to reach.
+`run` runs wget without a network, so wget fails. `saw` reports wget's output, which shows whether wget tried to reach
+the server or the proxy.
 """
 
 
-# `position` orders the tools in the output of `proxy show` and `proxy test`. `excuse_networks` accepts that wget cannot
-# bypass the proxy for a whole network.
+# `readers` serve `proxy show`, `probes` serve `proxy test`, and `takeover` serves `init --from`. `position` orders the
+# tools in the output.
 TOOL = ProxyTool(
     switch="wget",
     resources=resources,
@@ -138,6 +142,7 @@ TOOL = ProxyTool(
             functions=_TRY_WGET,
             is_reported_if_missing=True,
             obeys_built_in_exceptions=True,
+            # wget cannot bypass the proxy for a whole network in `no_proxy`, so the test tolerates that.
             find_excuse=excuse_networks,
         ),
     ),

@@ -1,14 +1,11 @@
 """Caches the cluster record on the machine that runs mesosctl, for commands that contact no server.
 
-The record is what the cluster's servers remember about it: its members, their addresses and SSH host keys, and its
-certificates. The cache is in the cluster's local *state folder*, together with the users and the *vault* (the cluster's
-CA and passwords). `ClusterState` has the paths of the files in that folder.
+The record is what the cluster's servers remember about the cluster: its members, their addresses and SSH host keys, and
+its certificates. The cache is in the cluster's local *state folder*, together with the users and the *vault* (the
+cluster's CA and passwords). `ClusterState` has the paths of the files in that folder.
 
-`facts` is what each host has just reported, by host name. *Learned* values come from the hosts and not from the
-inventory, such as addresses and ZooKeeper ids. A *route* is a host's address together with the way to reach it over
-SSH.
-
-All functions raise MesosctlError if the state folder cannot be read or written.
+`facts` is what each host has just reported, by host name. All functions raise MesosctlError if the state folder cannot
+be read or written.
 """
 
 from __future__ import annotations
@@ -40,21 +37,24 @@ from mesosctl.tasks.record import certificates, recall
 
 
 def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Store the record, users and passwords that the servers have now. Changes that a run only plans are not stored."""
+    """Update the state folder with the record, users and passwords that the servers have now.
+
+    This does not store any changes that the present run is only planning to make.
+    """
     if not recall.list_server_records(cluster, facts):
         return
 
     state = ClusterState(cluster.state_dir)
     copies = recall.list_known_records(cluster, facts)
-    # Copies have diverged if each has a change that the other lacks. The cached copy is then kept as it is, because it
-    # may be the only evidence of the conflict.
+    # Two copies of the record have diverged if each has a change that the other lacks. The cached copy is then kept as
+    # it is, because it may be the only evidence of the conflict.
     if not find_diverged_copies(copies):
         newest = max(copies, key=lambda copy: (len(copy.changes), copy.revision))
         store_record(cluster, newest)
     users.store_users(cluster)
 
-    # Update the vault only if the hosts trust this machine's CA, or no CA yet. Otherwise the vault may belong to
-    # another cluster.
+    # If the hosts trust only CAs that are not in the local vault, that vault may belong to another cluster. It must
+    # then not be merged with the hosts' secrets.
     trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}
     if cluster.vault and (not trusted_cas or not trusted_cas.isdisjoint(cluster.vault.authorities)):
         with lock_state_folder(state):
@@ -65,39 +65,43 @@ def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 
 
 def store_record(cluster: Cluster, record: Record) -> None:
-    """Cache a revision of the record that a server has, and add its members' SSH host keys to the local known_hosts.
+    """Cache a revision of the record that is already on a server, and add the members' SSH host keys to known_hosts.
 
     The inventory's path is also added to the list of inventories that use this state folder.
     """
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
         if read_cached(state) != record:
+            # `learned` has the values that come from the hosts and not from the inventory, such as addresses and
+            # ZooKeeper ids.
             write_private(state.learned, learned.as_text(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
         _append_missing_lines(
             state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts))
         )
         _append_missing_lines(state.inventories, [os.path.realpath(cluster.path)])
-        # `mesosctl state import` leaves this marker, which is valid only until the next contact with the cluster.
+        # `mesosctl state import` leaves this marker file. It must last only until mesosctl next contacts the cluster.
         state.imported.unlink(missing_ok=True)
 
 
 def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
     """Return the cluster under the name that its servers have recorded, or None if it keeps its present name.
 
-    This applies only to an inventory that has no name and lists exactly the servers of an existing cluster. The result
-    points to the state folder for the recorded name. Once the record is stored there, loading the inventory finds that
-    name by itself.
+    This applies only if the inventory has no name, and lists exactly the servers of an existing cluster. Servers are
+    compared by their *routes*: a server's address together with the way to reach it over SSH.
+
+    The returned cluster uses the state folder for the recorded name. Once the record is stored in that folder, later
+    commands find the name there when they load the inventory.
     """
     server_records = recall.list_server_records(cluster, facts) if cluster.origins.is_unnamed else []
     record = merge_records(server_records) if server_records else None
     if not record or record.name == cluster.name or record.routes != folders.server_routes(cluster):
         return None
-    # The name becomes part of a path.
+    # The name comes from a host and becomes part of a local path, so it must not contain anything like `../`.
     if not re.fullmatch(r"\w[\w.-]*", record.name):
         return None
 
-    # Prefer a folder that already has this cluster's record. Otherwise take the first unused one of NAME, NAME+2,
+    # Prefer a folder that already has this cluster's record. Otherwise take the first unused folder among NAME, NAME+2,
     # NAME+3 and so on.
     candidates = chain(list_folders_named(record.name)[:1], folders.generate_further_folders(record.name))
     unused = (state for state in candidates if not (read_known_routes(state) or state.secrets.exists()))
@@ -106,9 +110,9 @@ def adopt_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster
 
 
 def store_learned(cluster: Cluster) -> None:
-    """Store what `resolve_cluster` has learned from the hosts, such as addresses and ZooKeeper ids.
+    """Store the values that mesosctl has learned from the hosts, such as addresses and ZooKeeper ids.
 
-    Commands that contact no host read it from there.
+    Commands that contact no host read these values from the state folder.
     """
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
@@ -117,16 +121,16 @@ def store_learned(cluster: Cluster) -> None:
 
 
 def delete_record(cluster: Cluster) -> None:
-    """Delete the cached record after a reset of all hosts, so that another cluster can have the name."""
+    """Delete the cached record after a reset of all hosts, so that another cluster can use the same name."""
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
         state.record.unlink(missing_ok=True)
 
 
 def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:
-    """Return the random token that marks this machine's changes in the record (`Author.machine`).
+    """Return the random token that identifies this machine as the author of changes in the record.
 
-    If the machine has no token yet, return "", or with `create` make one.
+    If the machine has no token yet, generate a token if `create` is true, and otherwise return "".
     """
     state = ClusterState(cluster.state_dir)
     if create and not read_lines_or_empty(state.machine):
@@ -137,9 +141,9 @@ def read_machine_token(cluster: Cluster, *, create: bool = False) -> str:
 
 def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts) -> list[str]:
     """Return the lines to add to known_hosts. A key that this machine already has for a host is never replaced."""
-    # Skip hosts whose keys the inventory pins. A copy in known_hosts would outlive a correction of the inventory, and
-    # error messages would point to the wrong file. `host.entry` and `member.address` are both the text by which the
-    # inventory lists a host.
+    # Skip hosts whose SSH host keys are given in the inventory. If such a key were also in known_hosts, it would stay
+    # there after the operator corrects the inventory, and error messages would point to the wrong file. `host.entry`
+    # and `member.address` are both the text by which the inventory lists a host.
     pinned = {host.entry for host in cluster.hosts if host.has_pinned_keys}
 
     lines = []
@@ -147,8 +151,8 @@ def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts)
         names = dict.fromkeys((member.address, member.name))
         port = int(member.settings.get("ssh", {}).get("port", 22))
         if member.address not in pinned and not any(known.entries(name, port) for name in names):
-            # Store the key under the member's address, not its name. A copy of the inventory may give that name to
-            # another host.
+            # Store the key under the member's address, not under its name. Another version of the inventory may give
+            # that name to a different host.
             lines += [f"{known_name(member.address, port)} {key}" for key in member.host_keys]
     return lines
 

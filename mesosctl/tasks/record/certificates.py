@@ -1,9 +1,11 @@
 """Assembles the current passwords of a secured cluster, and a certificate for each host.
 
-Together these are the cluster's *vault*. No single machine is sure to have all of it: the masters keep the passwords,
-each host keeps its own certificate, and only the control machines, on which mesosctl runs, have the CA's private key.
-The *cluster record* on the servers lists which certificates were issued and revoked. `facts` is what each host has
-reported, by host name.
+The passwords, the certificates and the CA together are the cluster's *vault*. No single machine is sure to have the
+whole vault. The masters keep the passwords, and each host keeps its own certificate. Only machines that run mesosctl
+have the CA's private key.
+
+The *cluster record*, a file on the servers, lists which certificates were issued and revoked. `facts` is what each host
+has reported, by host name.
 """
 
 from __future__ import annotations
@@ -26,15 +28,17 @@ from mesosctl.tasks.sections.ingress import Ingress
 def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with its current passwords, and with a certificate for each host's present names and address.
 
-    Hosts keep the certificates that still fit. The certificates of hosts that have left are revoked. A control machine
-    without the CA's key cannot issue certificates, so a safety check refuses a run that needs a new one. Nothing is
-    stored here.
+    A host keeps its certificate if that certificate has the right names and address. The certificates of hosts that
+    have left the cluster are revoked. All of this happens only in memory; nothing is stored here.
+
+    A machine without the CA's key cannot issue certificates. If a new certificate is needed there, a safety check later
+    refuses the run.
     """
     if not cluster.vault:
         return cluster
 
-    # If this machine has no stored vault, one was generated while loading the inventory, in case the cluster is new.
-    # That vault is used only if the masters have none either.
+    # If this machine has no stored vault, `cluster.vault` was freshly generated when the inventory was loaded, in case
+    # the cluster is new. That fresh vault is used only if the masters have no vault either.
     has_stored_vault = ClusterState(cluster.state_dir).secrets.exists()
     current = merge_current_vault(cluster, cluster.vault if has_stored_vault else None, facts) or cluster.vault
 
@@ -42,7 +46,8 @@ def issue_missing_certificates(cluster: Cluster, facts: Mapping[str, Facts]) -> 
     if not current.signer and _no_host_trusts_a_ca(cluster, facts):
         current = vault.replace_ca(current, cluster)
 
-    # Renaming comes first, or a renamed host would count as one that has left, and lose its certificate.
+    # The vault stores each certificate under the name of its host (its "holder"). Apply renames first. Otherwise the
+    # old name would look like a host that has left, and its certificate would be revoked.
     current = vault.rename_holders(current, members.find_new_names(cluster, facts))
     current = vault.add_missing_secrets(current, cluster, cluster.settings(Ingress).domains)
     return cluster if current == cluster.vault else apply_vault(cluster, current)
@@ -57,21 +62,23 @@ def merge_current_vault(cluster: Cluster, local_vault: Vault | None, facts: Mapp
     for master_vault in _read_masters_vaults(cluster, facts):
         if not current:
             current = master_vault
-        # An unrelated vault may belong to another cluster. It is ignored here, and a safety check refuses the run.
+        # A vault that has no CA in common with `current` may belong to another cluster. It is ignored here, and a
+        # safety check refuses the run.
         elif vault_merge.are_related(current, master_vault):
             current = vault_merge.merge_vaults(current, master_vault, may_replace=True)
 
     if not (current and cluster.record):
         return current
 
-    # The certificates and keys that are installed on each host. `local_vault` are the host's own, as PEM.
+    # The certificates and keys that are installed on each host. For each host, `own` has its own certificates, as PEM.
     installed = {host.name: facts[host.name].record.held for host in cluster.hosts if host.name in facts}
     if cluster.record.revision:
         current = _keep_recorded_certificates(current, cluster.record)
     else:
-        # Revision 0 means that the record has never been stored. Before records existed, two clusters could share one
-        # local state folder, and each then revoked the other's hosts in it. So a revocation of a certificate that is
-        # still installed is a mistake, and is dropped.
+        # Revision 0 means that the record has never been stored, as in a cluster that an old release of mesosctl set
+        # up. In those releases, two clusters with the same name could share one local vault, and each cluster then
+        # revoked the other's hosts in it. So if a revoked certificate is still installed, the revocation was a mistake,
+        # and is dropped.
         installed_fingerprints = {
             fingerprint(held.parse_identity(pem).certificate) for files in installed.values() for pem in files.own
         }
@@ -80,13 +87,14 @@ def merge_current_vault(cluster: Cluster, local_vault: Vault | None, facts: Mapp
         )
         current = replace(current, revoked=merge_revocations(cluster.record.revoked, genuine_revocations))
 
+    # Add the installed certificates to the vault, so that they need not be issued again.
     return held.adopt_held_certificates(current, installed)
 
 
 def _keep_recorded_certificates(current: Vault, record: Record) -> Vault:
     """Return the vault with only the certificates and revocations that the record lists.
 
-    Any others were prepared by an interrupted run, and have never reached a host.
+    Anything else in the vault was prepared by a run that was interrupted, and has never reached a host.
     """
     recorded = {entry.fingerprint for entry in record.issued}
     hosts = {
@@ -105,8 +113,8 @@ def _read_masters_vaults(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
         except ValueError:
             continue
 
-        # An earlier release of mesosctl rotates the secrets without updating this copy. Such a stale copy is recognized
-        # by its CAs: the master no longer trusts any of them.
+        # An earlier release of mesosctl may have rotated the secrets, including the CA, without updating the master's
+        # copy. So the copy is out of date if the master trusts none of the CAs in it.
         trusted = set(server.identity.authorities)
         if not trusted or trusted & set(master_vault.authorities):
             yield master_vault

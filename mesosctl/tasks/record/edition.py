@@ -1,11 +1,11 @@
 """Finds out from the hosts which edition of the defaults a cluster has, and whether the cluster is new.
 
-An *edition* is a numbered set of default values for the inventory's keys, chosen with the key `defaults`. An existing
-cluster keeps its edition when mesosctl is upgraded. The number is stored in the cluster record on the servers (here,
-the hosts with ZooKeeper or a master). It is also in every host's *mark*, a small identity file.
+An *edition* is a numbered set of default values for the inventory's keys. The inventory chooses it with the key
+`defaults`, so `cluster.defaults` is that number. An existing cluster keeps its edition when mesosctl is upgraded.
 
-`facts` is what each host has reported, by host name. In it, `identity.record` is the host's mark, and `record.copy` is
-its copy of the cluster record.
+The number is stored in two places. The servers (the hosts with ZooKeeper or a master) keep a *cluster record*, and
+every host keeps a small identity file. `facts` is what each host has reported, by host name. In a host's facts,
+`record.copy` is its copy of the cluster record, and `identity.record` is its identity file.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from mesosctl.tasks import identity
 from mesosctl.tasks.record import recall
 
 _EDITION_IF_UNRECORDED = 1
-"""The edition of a cluster that has recorded none. The releases that recorded no edition knew only this one."""
+"""The edition of a cluster that has not recorded an edition.
+
+Such a cluster was set up by an old release of mesosctl, whose defaults became edition 1.
+"""
 
 
 def choose_for_record(cluster: Cluster) -> int:
@@ -29,9 +32,9 @@ def choose_for_record(cluster: Cluster) -> int:
 
 
 def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
-    """Return the edition that the cluster has had so far: the highest one in the record and in the marks.
+    """Return the edition that the cluster has had so far: the highest number in the record and in the identity files.
 
-    Only the servers' marks count, unless no server has answered.
+    The identity files of other hosts than servers are used only if no server has answered.
     """
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _EDITION_IF_UNRECORDED
@@ -45,10 +48,10 @@ def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 
 
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the cluster is new: no host that answered was ever part of one, and `state import` was not run.
+    """Return whether the cluster is new, which means that none of its hosts was ever part of a cluster.
 
-    All servers must have answered. If this machine has a cached record of the cluster, all other hosts must have
-    answered too.
+    That is known only if enough hosts have answered: all servers, or all hosts if this machine has a cached record of
+    the cluster. A cluster also does not count as new if the operator has just run `mesosctl state import` for it.
     """
     if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
         return False
@@ -61,7 +64,7 @@ def is_blank(facts: Facts) -> bool:
     """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
     was_set_up_by_mesosctl = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours
-    # `strangers` are running programs of Mesos that mesosctl has not started.
+    # `strangers` are running Mesos programs that mesosctl has not started.
     has_run = mesos.strangers or any(program and program.started for program in (mesos.master, mesos.agent))
     has_mesos_data = mesos.data or mesos.tasks or mesos.volume_paths or mesos.registered_as
     has_zookeeper_data = any(directory.logs or directory.commits for directory in zookeeper.directories.values())

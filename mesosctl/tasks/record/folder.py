@@ -1,17 +1,11 @@
-"""Gives a cluster a state folder of its own, when it turns out to be using that of another cluster with the same name.
+"""Moves a cluster to a new state folder if its present folder belongs to another cluster with the same name.
 
-A *state folder* holds a cluster's keys, secrets and cached record on the machine that runs mesosctl. It is found by the
-cluster's name, so two clusters with one name start out with the same folder. The hosts' `facts` (what they have
-reported) show whose it is. Secrets are copied to the new folder only if the hosts already use them, or if they were
-imported for this inventory with `mesosctl state import`.
+A *state folder* holds a cluster's keys and secrets on the machine that runs mesosctl. It also caches the cluster's
+*record*, which is what the servers remember about their cluster, such as its id and its members. mesosctl finds the
+folder by the cluster's name, so two clusters with the same name start out with the same folder.
 
-Words used here:
-
-- The *record* is what a cluster's servers remember about it, such as its id and its members.
-- A server is identified by its *route*: its address together with the way to reach it over SSH.
-- The *vault* holds the CA and the passwords of a secured cluster.
-- `identity.own_addresses(host)` is empty unless the host has been installed before.
-- `is_noted(cluster.path, file)` tells whether a file in the state folder lists the path of this inventory.
+To tell which cluster owns the folder, this module compares the folder with `facts`, which is what each host has
+reported. Servers are compared by their *routes*: a server's address together with the way to reach it over SSH.
 """
 
 from __future__ import annotations
@@ -33,10 +27,10 @@ from mesosctl.tasks.ssh.keys import extract_key
 
 
 def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[str]:
-    """Return the servers of the other cluster that the state folder belongs to.
+    """If the state folder belongs to another cluster, return that cluster's servers. Otherwise return an empty set.
 
-    The result is empty if the folder belongs to this cluster or is unused. The best evidence is the folder's cached
-    record. Without one, its list of servers is used, and last the hosts that it has certificates for.
+    The best evidence of the owner is the cached record. If the folder has no record, its list of servers is used. If it
+    has no such list either, the hosts for which it has certificates are used.
     """
     state = ClusterState(cluster.state_dir)
     own_routes = {*folders.server_routes(cluster), *cluster.lost_hosts}
@@ -45,8 +39,9 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
         return set() if is_ours else cached.routes
 
     if any(identity.own_addresses(host) for host in facts.values()):
-        # The hosts are installed, but the folder has no record, so it dates from before records existed. It cannot be
-        # judged by its servers, because all of them may have been replaced since.
+        # `own_addresses` is not empty, so some host has been installed before. Yet the folder has no record, so a
+        # release of mesosctl without records has created it. The servers that such a folder lists prove nothing,
+        # because all of them may have been replaced since.
         return set()
 
     if listed_servers := set(read_lines_or_empty(state.members)):
@@ -58,21 +53,27 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
 
 
 def is_in_doubt(cluster: Cluster) -> bool:
-    """Return whether the state folder looks like another cluster's, so that the hosts have to be asked."""
+    """Return whether the state folder looks like another cluster's before any host is asked. The hosts must then
+    decide.
+    """
     return bool(find_foreign_servers(cluster, {}))
 
 
 def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the cluster is being rebuilt: its hosts are new, and the folder was imported for its inventory."""
+    """Return whether the operator is rebuilding a lost cluster on new hosts.
+
+    That is the case if no host has been installed before, and `mesosctl state import` was run for this inventory. The
+    import lists the inventory's path in the file `imported`, and `is_noted` looks for the path there.
+    """
     are_new = not any(host.identity.record or identity.own_addresses(host) for host in facts.values())
     return are_new and is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
 
 
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether the cluster needs another state folder, because the present one belongs to another cluster.
+    """Return whether the cluster needs another state folder, because the present folder belongs to another cluster.
 
-    A cluster that is being rebuilt inherits the folder instead. It does not if the folder has been used before, but
-    never with this inventory.
+    A cluster that is being rebuilt has new servers, so its imported folder looks foreign too. Such a cluster keeps the
+    folder, unless the folder has so far been used only with other inventories.
     """
     state = ClusterState(cluster.state_dir)
     if not (recall.select_server_facts(cluster, facts) and find_foreign_servers(cluster, facts)):
@@ -81,7 +82,8 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     cached = read_cached(state)
     unreached_routes = folders.collect_routes(host for host in cluster.hosts if host.name not in facts)
     if cached and any(member.route in unreached_routes for member in cached.members):
-        # A member of the cached record has not answered. Its cluster id might show that the folder is ours after all.
+        # A member of the cached record has not answered. That member's cluster id might show that the folder belongs to
+        # this cluster after all.
         return False
 
     may_inherit = not state.inventories.exists() or is_noted(cluster.path, state.inventories)
@@ -91,8 +93,9 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
 def move_to_own_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
     """Give the cluster its own state folder, and return its path. Raise MesosctlError if it cannot be written.
 
-    This is an existing folder with the hosts' cluster id if there is one, and otherwise a new folder. The cluster's
-    servers are written into it, and by that list the inventory finds it from now on.
+    If a folder with the hosts' cluster id already exists, that folder is used. Otherwise a new folder is created. The
+    list of the cluster's servers is written into the folder. Later commands choose the folder by comparing that list
+    with the inventory.
     """
     servers = "".join(f"{server}\n" for server in sorted(folders.server_routes(cluster)))
     base_folder = list_folders_named(cluster.name)[0]  # NAME, as opposed to NAME+2, NAME+3 and so on
@@ -117,10 +120,13 @@ def move_to_own_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
 
 
 def _list_files_to_copy(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Path]:
-    """Yield the paths in the old state folder that belong to this cluster too. They need not exist.
+    """Yield the paths in the old state folder that belong to this cluster too. The files need not exist.
 
-    The vault is copied if the hosts trust its CA, and the SSH keys if the hosts accept the operator key. A rebuilt
-    cluster gets the vault, the users and Marathon's secret keys in any case.
+    Secrets are copied only if the hosts already use them. The vault (the CA and the passwords) is copied if the hosts
+    trust its CA. The SSH keys are copied if the hosts accept the operator's key.
+
+    A cluster that is being rebuilt always gets the vault, the users and Marathon's secret keys, because they were
+    imported for it.
     """
     state, rebuilt = ClusterState(cluster.state_dir), is_rebuilt(cluster, facts)
     trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}

@@ -1,12 +1,11 @@
 """Compares the hosts of an inventory with the members in the cluster record, the list that the servers keep.
 
-A host's *entry* is the name or address under which the inventory lists it. The record identifies a member by its entry.
-Despite its name, the field `address` of a `Member` or a `RecordedChange` holds that entry. The address at which the
-other hosts reach a host is its *place*, a `ClusterAddress`.
+A host's *entry* is the name or address under which the inventory lists it (`host.entry`). The record identifies a
+member by the same text, and calls that field `address`. So `member.address` and `change.address` are compared with
+`host.entry`. The address at which the other hosts reach a host may be different, and is in `host.place`.
 
-An *unlisted* member is one that the inventory no longer has. `lost_hosts` in the inventory has the addresses of hosts
-that were replaced while they were down. `facts` is what each host has reported over SSH, by host name. A host that has
-not answered is missing from it. `own_addresses` returns the entries and addresses that a host has stored as its own.
+A member is *unlisted* if the inventory no longer has it. `facts` is what each host has reported over SSH, by host name.
+A host that has not answered is missing from `facts`.
 """
 
 from __future__ import annotations
@@ -28,13 +27,14 @@ def plan_members(
 ) -> tuple[Member, ...]:
     """Return the members that the record will have once the inventory is applied.
 
-    A new host becomes a member only once it was `reached`, because until then its entry may be a typing error. Recorded
-    SSH host keys are replaced only by keys that a login to the host has just confirmed.
+    `reached` names the hosts that have answered. A new host becomes a member only after it has answered, because until
+    then its entry may be a typing error. A member's recorded SSH host keys are replaced only by keys that a login to
+    the host has just confirmed.
     """
     recorded_keys = {member.address: member.host_keys for member in record.members}
     known_entries = {*recorded_keys, *find_new_entries(cluster, facts).values()}
-    # If the record has never been stored (revision 0), the cluster may already have hosts that only the configuration
-    # of its services mentions.
+    # If the record has never been stored (revision 0), it has no members, although the cluster may already exist. The
+    # hosts that the services' configuration files mention then count as known.
     if not record.revision:
         known_entries.update(
             address for host_facts in facts.values() for address in collect_configured_peers(host_facts)
@@ -55,7 +55,11 @@ def plan_members(
 
 
 def find_unlisted(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Member]:
-    """Return the recorded members that the inventory has neither as hosts nor as lost hosts."""
+    """Return the recorded members that the inventory no longer lists.
+
+    A member still counts as listed if only its entry has changed, or if it is in `lost_hosts`, the inventory's list of
+    hosts that were replaced while they were down.
+    """
     members = cluster.record.members if cluster.record else ()
     listed = {*_list_lost_entries(cluster), *(host.entry for host in cluster.hosts), *find_new_entries(cluster, facts)}
     return [member for member in members if member.address not in listed]
@@ -90,14 +94,15 @@ def build_host(cluster: Cluster, member: Member) -> Host:
 def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     """Return a host of the inventory whose SSH credentials should also work for an unlisted member, or None.
 
-    A colleague may have written the record, with their own SSH user. In that case, a host that was recorded with the
-    same user as the member shows which user the present operator logs in as.
+    The member's recorded SSH user may belong to a colleague. Suppose that the member and another host were both
+    recorded with `alice`, and the inventory now has `bob` for that other host. Then `bob` should work for the member
+    too, so that host is returned.
     """
     recorded = cluster.record.members if cluster.record else ()
     same_user_entries = {other.address for other in recorded if other.user == member.user}
     peers = [host for host in cluster.hosts if host.entry in same_user_entries]
 
-    # Prefer a host that still has the member's user. Otherwise any peer shows which user has replaced that user.
+    # Prefer a host that still has the member's user. Otherwise any host in `peers` has the user that replaced it.
     for host in peers or cluster.hosts:
         if host.ssh.user == member.user:
             return host
@@ -105,12 +110,14 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
 
 
 def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
-    """Return the `present` members with their recorded SSH users, wherever that loses no information.
+    """Return the `planned` members, but with their `recorded` SSH users where only the operator has changed.
 
     Colleagues log in under different names, and that should not cause a new revision of the record each time. For
     example, three hosts were recorded with `alice`, and the inventory now has `bob` for all three. They stay recorded
-    with `alice`. If one of them is later deleted from the inventory, `find_host_with_same_login` can tell from the
-    other two that `bob` has replaced `alice`.
+    with `alice`.
+
+    No information is lost by that. If one of the three is later deleted from the inventory, `find_host_with_same_login`
+    can tell from the other two that `bob` has replaced `alice`. A host that has no such peers gets its new user.
     """
     before = {member.address: member for member in recorded}
 
@@ -136,10 +143,11 @@ def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member
 
 
 def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
-    """Yield each member whose entry has left the inventory, with the host that has succeeded it.
+    """Yield each member whose entry is no longer in the inventory, with the host that has taken the member's place.
 
-    That host is the same machine, or a clone of it. It is recognized by the addresses that mesosctl has stored on it,
-    or by its name if it has not answered.
+    That host is the same machine under a new entry, or a clone of the machine. mesosctl stores a host's entries and
+    addresses on the host (`own_addresses`), so the host still has the member's entry. If the host has not answered, it
+    is matched by its name instead.
     """
     members = cluster.record.members if cluster.record else ()
     present = {host.entry for host in cluster.hosts}
@@ -147,8 +155,8 @@ def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tu
     if not missing:
         return
 
-    # Hosts whose name and entry are as recorded are skipped. One of them may be a clone that has joined as a host of
-    # its own, and still has the original's addresses stored.
+    # Skip hosts that are already recorded with their present name and entry. Such a host may be a clone that has joined
+    # as an additional host. It still stores the original's addresses, but has not taken the original's place.
     unchanged = {(member.name, member.address) for member in members}
 
     for host in cluster.hosts:
@@ -161,15 +169,15 @@ def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tu
 
 
 def find_new_entries(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """Return the present entry of each member whose entry has changed, by its former entry."""
+    """Return a mapping from old entry to new entry, for each member whose entry has changed."""
     return {member.address: host.entry for member, host in find_successors(cluster, facts)}
 
 
 def find_new_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """Return the present name of each member that was renamed, by its former name."""
+    """Return a mapping from old name to new name, for each member that was renamed."""
     members = cluster.record.members if cluster.record else ()
-    # Leave out reinstalled hosts, on which mesosctl has enabled no service. Such a host has nothing in common with the
-    # member that had its entry.
+    # Leave out hosts on which mesosctl has enabled no service. Such a host was reinstalled, and has nothing in common
+    # with the member that had its entry.
     by_entry = {host.entry: host for host in cluster.hosts if host.name not in facts or facts[host.name].enabled}
     pairs = [(member, by_entry[member.address]) for member in members if member.address in by_entry]
     pairs += find_successors(cluster, facts)
@@ -185,7 +193,8 @@ def find_former_addresses(cluster: Cluster, facts: Mapping[str, Facts]) -> set[s
 def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[RecordedChange]:
     """Yield the changes that the inventory would make to the recorded members and their roles.
 
-    The first revision only describes what exists. So if the record has never been stored, only removals are yielded.
+    The record's first revision describes the cluster as it is, so its members do not count as additions. If the record
+    has never been stored, only removals are yielded.
     """
     before, after = record.roles, {host.entry: _list_recorded_roles(host) for host in cluster.hosts}
     names = {member.address: member.name for member in record.members}
@@ -202,10 +211,13 @@ def plan_changes(cluster: Cluster, record: Record, author: Author) -> Iterator[R
 def find_undone_changes(
     cluster: Cluster, record: Record, facts: Mapping[str, Facts], machine: str
 ) -> Iterator[RecordedChange]:
-    """Yield the membership changes by other machines that the inventory would revert, as an outdated checkout would.
+    """Yield the recorded membership changes that applying the inventory would undo.
 
-    `machine` is the random id of the machine that runs mesosctl now. It may revert its own changes, so they are not
-    yielded. If `machine` is "", every change counts. At most one change is yielded for each host.
+    This detects an outdated copy of the inventory. For example, a colleague has added a host, and this inventory still
+    lacks the host. At most one change is yielded for each host.
+
+    `machine` is the random id of the machine that runs mesosctl now. An operator may undo changes made from the same
+    machine, so those changes are not yielded. If `machine` is "", every change counts.
     """
     explained = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
     for planned in plan_changes(cluster, record, Author(user="")):
@@ -214,14 +226,16 @@ def find_undone_changes(
 
         past = [change for change in record.changes if change.address == planned.address]
 
-        # The plan reverts a past change if it gives the host the roles that it had before that change. A plan that adds
-        # the host reverts any past change, because a removed host must not return unnoticed, even with other roles.
+        # The planned change undoes a past change if the host gets back the roles that it had before that change. Adding
+        # the host counts as undoing any past change, because a removed host must not return unnoticed, even with other
+        # roles.
         adds_host = not planned.before
         reverted_indexes = [index for index, change in enumerate(past) if change.before == planned.after or adds_host]
         if not reverted_indexes:
             continue
 
-        # The last such change is undone, and so are all that followed it. Report the first by another machine.
+        # Undoing the last of these changes also undoes all later changes. Among them, report the first that another
+        # machine has made.
         for change in past[reverted_indexes[-1] :]:
             if not machine or change.author.machine != machine:
                 yield change
@@ -229,7 +243,10 @@ def find_undone_changes(
 
 
 def _map_known_addresses(cluster: Cluster) -> dict[str, ClusterAddress]:
-    """Return the place of each entry. What this machine has learned from the hosts overrides the record."""
+    """Return, for each entry, the address at which the other hosts reach that host.
+
+    An address that this machine has learned from the hosts overrides the address in the record.
+    """
     recorded = cluster.record.learned.places if cluster.record else ()
     return {place.entry: place for place in (*recorded, *cluster.origins.learned.places)}
 
@@ -243,8 +260,8 @@ def _list_lost_entries(cluster: Cluster) -> set[str]:
 def _list_recorded_roles(host: Host) -> tuple[str, ...]:
     """Return a host's roles as the record stores them.
 
-    They include the default roles that the host's OS cannot run (`left_out`). They exclude `Role.NAMES` (service
-    discovery), which the inventory does not assign to hosts.
+    The result includes `left_out`, the roles that the host would have by default but that its OS cannot run. It
+    excludes `Role.NAMES` (service discovery), because the inventory does not assign that role to hosts.
     """
     return tuple(sorted(map(str, (host.roles | host.left_out) - {Role.NAMES})))
 

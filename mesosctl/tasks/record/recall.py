@@ -1,9 +1,11 @@
 """Finds the newest cluster record, and applies it to the cluster that the inventory declares.
 
-The *record* is what the servers (the hosts with ZooKeeper or a master) remember about their cluster. Its copies come
-from the servers' `facts`, which they report over SSH, and from the cache on the control machine, where mesosctl runs.
-Every host also has a *mark*, a small file with its cluster's name and id. In a host's facts, `record.copy` is its copy
-of the record, and `identity.record` is its mark.
+The *record* is what the servers (the hosts with ZooKeeper or a master) remember about their cluster. Each server has a
+copy, and each machine that runs mesosctl caches another copy. Besides, every host has a small *identity file* with its
+cluster's name and id.
+
+`facts` is what each host has reported over SSH, by host name. In a host's facts, `record.copy` is its copy of the
+record, and `identity.record` is its identity file.
 
 Only servers are trusted with information about the cluster, because whoever runs tasks may be root on an agent.
 """
@@ -26,17 +28,17 @@ from mesosctl.tasks.record import members
 
 
 def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with its newest record, and with what other control machines have stored on the servers.
+    """Return the cluster with its newest record, and with what mesosctl has stored on the servers from other machines.
 
     That includes users, SSH host keys, addresses and ZooKeeper ids. A new cluster gets an empty record. Raise
-    MesosctlError if the local state folder cannot be read.
+    MesosctlError if the local cache cannot be read.
     """
     record = _merge_newest_record(cluster, facts)
     hosts = _add_recorded_host_keys(cluster.hosts, record)
     cluster = replace(cluster, record=record, hosts=hosts, users=merge_server_users(cluster, facts))
 
-    # `record.learned` holds the addresses, SSH ports and ZooKeeper ids. If the cache has this revision, this machine
-    # already has those values, and perhaps newer ones.
+    # `record.learned` holds the addresses, SSH ports and ZooKeeper ids that mesosctl has found out from the hosts. If
+    # this revision is already in the cache, this machine has these values or even newer values, and must keep them.
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):
         cluster = learned.apply_to(cluster, record.learned)
@@ -44,10 +46,10 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
 
 def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster, with the hosts that only the servers' configuration mentions added to its record.
+    """Return the cluster with a record that also lists the hosts which appear only in the servers' configuration files.
 
-    Earlier releases of mesosctl added hosts without recording them. If the inventory lacks such a host, the safety
-    checks have to notice that, as they do for any other member.
+    Earlier releases of mesosctl added hosts without recording them. The safety checks notice a host that is missing
+    from the inventory only if the host is in the record.
     """
     if not cluster.record:
         return cluster
@@ -59,9 +61,9 @@ def add_unrecorded_members(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
 
 
 def merge_server_users(cluster: Cluster, facts: Mapping[str, Facts]) -> Users:
-    """Return the cluster's users, with the changes that other control machines have stored on the servers.
+    """Return the cluster's users, including the changes that operators have stored on the servers from other machines.
 
-    Here, hosts with Marathon count as servers too.
+    Hosts with Marathon also keep the list of users, so they count as servers here.
     """
     on_servers = {
         host_facts.mesos.users
@@ -72,9 +74,9 @@ def merge_server_users(cluster: Cluster, facts: Mapping[str, Facts]) -> Users:
 
 
 def select_server_facts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Facts]:
-    """Return the facts of the inventory's servers, without any whose record belongs to another cluster.
+    """Return the facts of the inventory's servers, leaving out any server whose record belongs to another cluster.
 
-    If the servers disagree about the cluster's id, the most common one counts.
+    If the servers' records have different cluster ids, the most common id counts as this cluster's.
     """
     answered = [facts[host.name] for host in identity.servers(cluster) if host.name in facts]
     ids = Counter(server.record.copy.id for server in answered if server.record.copy)
@@ -88,7 +90,7 @@ def list_server_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Re
 
 
 def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Record]:
-    """Return the servers' copies of the record, and the cached one if it belongs to the same cluster.
+    """Return the servers' copies of the record, plus the cached copy if it belongs to the same cluster.
 
     The cached copy matters because the servers that have the newest revision may be down.
     """
@@ -99,7 +101,8 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
     if on_servers:
         return [*on_servers, cached] if cached.id == on_servers[0].id else on_servers
 
-    # No server has shown a record, and the cache may be that of another cluster with the same name.
+    # No server has reported a record. The cached copy may belong to another cluster with the same name, so other
+    # evidence is needed. A "route" is a server's address together with the way to reach it over SSH.
     marks = (host_facts.identity.record for host_facts in facts.values())
     a_host_has_its_id = any(mark and mark.id == cached.id for mark in marks)
     shares_a_server = bool(cached.routes & folders.server_routes(cluster))
@@ -107,10 +110,10 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
 
 
 def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
-    """Merge all known copies of the record, or make an empty one.
+    """Return the merge of all known copies of the record, or an empty record if there is no copy.
 
-    The result also has the revoked certificates that earlier releases of mesosctl kept on the servers, outside the
-    record.
+    Earlier releases of mesosctl listed revoked certificates in a separate file on the servers. Those revocations are
+    added to the result.
     """
     known = list_known_records(cluster, facts)
     record = merge_records(known) if known else Record(id=_choose_cluster_id(cluster, facts), name=cluster.name)
@@ -120,8 +123,8 @@ def _merge_newest_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Record
 def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """Return the cluster id for an empty record.
 
-    If the hosts' marks have an id, the record was only lost or is out of reach, and that id is reused. Otherwise the id
-    is new.
+    If the hosts' identity files have an id, the cluster exists, and its record is only lost or out of reach. That id is
+    then reused. Otherwise the id is new.
     """
     hosts_to_ask = select_server_facts(cluster, facts) or facts.values()
     marks = (host_facts.identity.record for host_facts in hosts_to_ask)
@@ -134,7 +137,7 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 
 def _add_recorded_host_keys(hosts: tuple[Host, ...], record: Record) -> tuple[Host, ...]:
-    """Return the hosts with the record's SSH host keys wherever this machine knows none."""
+    """Return the hosts with the record's SSH host keys, for each host whose keys this machine does not know yet."""
     # `member.address` and `host.entry` are both the text by which the inventory lists a host.
     recorded = {member.address: member.host_keys for member in record.members if member.host_keys}
     return tuple(

@@ -1,12 +1,14 @@
 """Plans the next revision of the cluster record, and the resources that store it on the servers.
 
 The *record* lists the cluster's members, certificates and revoked keys. Every server keeps a copy, and the masters also
-keep the cluster's passwords, so that mesosctl can manage the cluster from any machine. A *resource* is a desired state
-of a host, here a shell command that writes or deletes one of these files. `facts` is what each host has reported, and
-`cluster.vault` holds the CA, certificates and passwords of a secured cluster.
+keep a file with the cluster's passwords. With these two files, mesosctl can manage the cluster from any machine.
 
-The files are deliberately not in a host's manifest of managed files. So neither a rollback nor an earlier release of
-mesosctl brings back an older version of them.
+A *resource* is a desired state of a host, here a shell command that writes or deletes one of the two files. `facts` is
+what each host has reported, and `cluster.vault` holds the CA, certificates and passwords of a secured cluster.
+
+mesosctl normally lists the files that it writes in a manifest on the host, and a rollback restores their older
+versions. These two files are deliberately not listed, so that neither a rollback nor an earlier release of mesosctl
+brings back an outdated record.
 """
 
 from __future__ import annotations
@@ -34,10 +36,10 @@ _CONCURRENT_CHANGE_MESSAGE = "another run has changed the cluster since this one
 
 
 def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
-    """Return the next revision of the cluster's record, or the present one if nothing changes.
+    """Return the next revision of the cluster's record, or the present revision if nothing changes.
 
-    Members and certificates are updated only if `configures` is true, which means that the run applies the inventory to
-    the hosts. Revoked SSH keys are added in any run.
+    `configures` is true if the run applies the inventory to the hosts, as `bootstrap` does. Only such a run updates the
+    members and the certificates. Every run adds the SSH keys that this machine has replaced to the revoked keys.
     """
     record = cluster.record
     assert record
@@ -54,7 +56,7 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
         issued = _list_issued_certificates(cluster.vault, facts, {member.name for member in record.members})
         record = replace(record, issued=tuple(sorted(issued)), revoked=cluster.vault.revoked)
 
-    # No new revision is needed if all copies of the present revision already say the same.
+    # No new revision is needed if every stored copy of the present revision already has this content.
     stored_copies = [copy for copy in recall.list_known_records(cluster, facts) if copy.revision == record.revision]
     without_incidental_changes = _ignore_incidental_changes(record, stored_copies[0]) if stored_copies else record
     is_stored = stored_copies and all(copy == without_incidental_changes for copy in stored_copies)
@@ -62,14 +64,15 @@ def plan_next_revision(cluster: Cluster, facts: Mapping[str, Facts], author: Aut
 
 
 def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
-    """Return the resources that bring a host up to this revision, or remove the record from a former server.
+    """Return the resources that store `record` and the passwords on a host, or delete them if the host must not have
+    them.
 
-    Unless the run applies the inventory to the hosts (`configures`), only the record is written.
+    `configures` is true if the run applies the inventory to the hosts. Any other run only writes the record to servers.
     """
     is_server = bool(host.roles & identity.SERVER_ROLES)
     present = facts.record  # the host's present copies of the record and of the passwords
-    # A host that runs only ZooKeeper has no use for the operator's password. So it keeps the passwords only if the
-    # cluster has no master.
+    # The passwords include the operator's password, which a host that runs only ZooKeeper has no use for. So such a
+    # host keeps the passwords only if the cluster has no master.
     keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
     passwords = vault.format_for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
 
@@ -84,15 +87,15 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
 
 
 def removed_file(path: str) -> Resource:
-    """Return the resource with which `reset` deletes one of the record's files. It is only reverted, never applied."""
+    """Return a resource whose `revert` deletes one of the two files, for `mesosctl reset`. Its `apply` never runs."""
     return Command(name=RESOURCE_NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
 
 def _ignore_incidental_changes(record: Record, stored: Record) -> Record:
-    """Return the record without those differences from `stored` that do not justify a new revision.
+    """Return the record, but with the values of `stored` wherever a difference does not justify a new revision.
 
-    There are two: an operator's own SSH user, and the first SSH host keys of members that an Ansible playbook has
-    recorded without keys.
+    Two differences are ignored. One is the SSH user, because each operator may log in under another name. The other is
+    SSH host keys for a member that has no recorded keys, as happens if an Ansible playbook has recorded the member.
     """
     without_keys = {member.address for member in stored.members if not member.host_keys}
     as_stored = (
@@ -106,7 +109,8 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
     # A member's `address` is its *entry*, the text by which the inventory lists the host (`host.entry`).
     declared = members.plan_members(cluster, record, facts, reached=facts.keys())
     entries = {member.address for member in declared}
-    # Record removals (no roles `after`), and the changes of members. A new host that was not reached is no member yet.
+    # Record a change if its host is a member, or if the change is a removal (no roles `after`). That leaves out a new
+    # host that has not answered, because it is not a member yet.
     changes = (
         change
         for change in members.plan_changes(cluster, record, author)
@@ -114,8 +118,9 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
     )
     configured = {address for host in cluster.hosts if host.roles for address in (host.entry, host.address)}
 
-    # `places` are the addresses at which the hosts reach each other. The address of a deleted member was kept only for
-    # removing that host. If it were recorded, the next run would drop it, and so would make another revision.
+    # `places` are the addresses at which the hosts reach each other. This machine may still know the address of a host
+    # that was deleted from the inventory, because removing the host needs it. That address is not recorded, since the
+    # next run would drop it and so cause another revision.
     listed = {host.entry for host in cluster.hosts}
     places = tuple(place for place in cluster.origins.learned.places if place.entry in listed)
 
@@ -133,10 +138,10 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
 def _list_issued_certificates(
     cluster_vault: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
 ) -> Iterator[Issued]:
-    """Yield the certificates for the record: those already listed whose CA is still valid, and the new ones.
+    """Yield the certificates that the record should list: the new certificates, and the listed ones whose CA is valid.
 
-    Every run prepares a new certificate for a member that it has not reached, but cannot install it. Only the first of
-    these certificates is listed, or the record would grow with each run.
+    If a member is down, each run prepares a new certificate for it, and cannot install that certificate. The record
+    lists only the certificate from the first such run, or it would grow with each run.
     """
     ca_fingerprints = [authority.fingerprint for authority in cluster_vault.authorities]  # the current CA comes first
     kept = {entry.fingerprint: entry for entry in cluster_vault.issued if entry.authority in ca_fingerprints}
@@ -154,7 +159,7 @@ def _list_issued_certificates(
 def _store_file(path: str, line: str, guard: str = "") -> Command:
     """Return the resource that writes one line to a file atomically.
 
-    The shell code `guard` runs first, and may abort.
+    The shell code `guard` runs first, and prevents the write if it exits.
     """
     digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
     return Command(
@@ -169,10 +174,10 @@ def _delete_file(path: str) -> Command:
 
 
 def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
-    """Return shell code that fails if the server already has the `new` revision or a later one.
+    """Return shell code that fails if the server already has the `new` revision or a later revision.
 
-    `seen` is the copy that the server had when this run began. Servers outside `--limit` are locked only while the
-    record is written, so another run may have stored a revision in the meantime.
+    `copy_at_start` is the record that the server had when this run began. A run with `--limit` does not lock the other
+    servers until it writes the record. So another run may have stored a revision on them in the meantime.
     """
     if not seen or seen.id != new.id:
         return ""
