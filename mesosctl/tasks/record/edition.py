@@ -38,8 +38,8 @@ def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
     """
     copies = recall.list_known_records(cluster, facts)
     in_record = merge_records(copies).edition if copies else _EDITION_IF_UNRECORDED
-    marks = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
-    return max((in_record, *(mark.edition for mark in marks if mark)))
+    identity_files = (host.identity.record for host in recall.select_server_facts(cluster, facts) or facts.values())
+    return max((in_record, *(identity_file.edition for identity_file in identity_files if identity_file)))
 
 
 def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:

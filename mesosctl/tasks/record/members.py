@@ -109,7 +109,7 @@ def find_host_with_same_login(cluster: Cluster, member: Member) -> Host | None:
     return peers[0] if peers else None
 
 
-def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
+def keep_recorded_ssh_users(planned: Sequence[Member], recorded: Sequence[Member]) -> tuple[Member, ...]:
     """Return the `planned` members, but with their `recorded` SSH users where only the operator has changed.
 
     Colleagues log in under different names, and that should not cause a new revision of the record each time. For
@@ -123,7 +123,7 @@ def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member
 
     # For each recorded user, the present user of every host that was recorded with it.
     users_now: dict[str, list[str]] = {}
-    for member in present:
+    for member in planned:
         if member.address in before:
             users_now.setdefault(before[member.address].user, []).append(member.user)
 
@@ -135,11 +135,11 @@ def keep_recorded_ssh_users(present: Sequence[Member], recorded: Sequence[Member
         present_users = users_now[recorded_user]
         has_peers = len(present_users) > 1
         # A cluster's only host needs no peers. An inventory cannot be empty, so that host never becomes unlisted.
-        is_only_host = len(present) == 1
+        is_only_host = len(planned) == 1
         all_have_same_user = len(set(present_users)) == 1
         return member.with_user(recorded_user) if (has_peers or is_only_host) and all_have_same_user else member
 
-    return tuple(map(with_recorded_user, present))
+    return tuple(map(with_recorded_user, planned))
 
 
 def find_successors(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[Member, Host]]:
@@ -219,9 +219,9 @@ def find_undone_changes(
     `machine` is the random id of the machine that runs mesosctl now. An operator may undo changes made from the same
     machine, so those changes are not yielded. If `machine` is "", every change counts.
     """
-    explained = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
+    lost_or_moved_entries = {*_list_lost_entries(cluster), *find_new_entries(cluster, facts)}
     for planned in plan_changes(cluster, record, Author(user="")):
-        if planned.address in explained:
+        if planned.address in lost_or_moved_entries:
             continue
 
         past = [change for change in record.changes if change.address == planned.address]

@@ -103,8 +103,8 @@ def list_known_records(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Rec
 
     # No server has reported a record. The cached copy may belong to another cluster with the same name, so other
     # evidence is needed. A "route" is a server's address together with the way to reach it over SSH.
-    marks = (host_facts.identity.record for host_facts in facts.values())
-    a_host_has_its_id = any(mark and mark.id == cached.id for mark in marks)
+    identity_files = (host_facts.identity.record for host_facts in facts.values())
+    a_host_has_its_id = any(identity_file and identity_file.id == cached.id for identity_file in identity_files)
     shares_a_server = bool(cached.routes & folders.server_routes(cluster))
     return [cached] if a_host_has_its_id or shares_a_server else []
 
@@ -127,8 +127,12 @@ def _choose_cluster_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     then reused. Otherwise the id is new.
     """
     hosts_to_ask = select_server_facts(cluster, facts) or facts.values()
-    marks = (host_facts.identity.record for host_facts in hosts_to_ask)
-    id_counts = Counter(mark.id for mark in marks if mark and mark.id and mark.name == cluster.name)
+    identity_files = (host_facts.identity.record for host_facts in hosts_to_ask)
+    id_counts = Counter(
+        identity_file.id
+        for identity_file in identity_files
+        if identity_file and identity_file.id and identity_file.name == cluster.name
+    )
     if id_counts:
         return id_counts.most_common(1)[0][0]
 

@@ -173,13 +173,13 @@ def _delete_file(path: str) -> Command:
     return Command(name=RESOURCE_NAMES[path], check=f"[ ! -e {path} ]", apply=f"rm -f {path}")
 
 
-def _guard_against_newer_revision(seen: Record | None, new: Record) -> str:
+def _guard_against_newer_revision(copy_at_start: Record | None, new: Record) -> str:
     """Return shell code that fails if the server already has the `new` revision or a later revision.
 
     `copy_at_start` is the record that the server had when this run began. A run with `--limit` does not lock the other
     servers until it writes the record. So another run may have stored a revision on them in the meantime.
     """
-    if not seen or seen.id != new.id:
+    if not copy_at_start or copy_at_start.id != new.id:
         return ""
     highest = f"""$(grep -o '"revision":[0-9]*' {RECORD} | cut -d: -f2 | sort -n | tail -n 1)"""
     return f'[ "{highest}" -lt {new.revision} ] || {{ echo {sh(_CONCURRENT_CHANGE_MESSAGE)}; exit 1; }}\n'
