@@ -1,11 +1,11 @@
 """The handler of `/v2/names` in Marathon's REST API, which lists the DNS names and VIPs of apps and pods.
 
-A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a controller that
-serves these names and VIPs, and keeps up to date by long polling. It sends `?after=DIGEST`, where the digest identifies
-the state that it already has, and gets the apps that have changed since then.
+A VIP is a virtual address whose connections are balanced over an app's tasks. Every agent host runs a service that
+serves these names and VIPs, and that long-polls this route. The service sends `?after=DIGEST`, where the digest
+identifies the state that it already has. The response contains the apps that have changed since that state.
 
-`NameTable` holds the names of all apps. However many hosts are waiting, it is computed and the response is encoded only
-once for each change. A "spec" is the definition of an app or a pod.
+`NameTable` holds the names of all apps. After a change, the table is computed and encoded once, and all waiting hosts
+get the same response. A "spec" is the definition of an app or a pod.
 """
 
 from __future__ import annotations
@@ -43,9 +43,9 @@ from mesosctl.shared.marathon_model.names import (
 )
 
 WAIT_SECONDS = 5.0
-"""The longest wait for a change.
+"""How long a polling request waits for the names to change.
 
-It is shorter than the timeout of a Marathon that forwards the request to the leader.
+A Marathon that is not the leader forwards the request with a timeout, so this wait must be shorter.
 """
 _RECHECK_SECONDS = 1.0
 """How often the table is recomputed during a deployment, because a task that becomes ready causes no event."""
@@ -63,17 +63,19 @@ _encode = msgspec.json.encode
 class NameTable:
     """Remembers when each app's names last changed, so that a polling host can be sent only the differences.
 
-    Every update that changes something gets the next serial number. A digest is `EPOCH.SERIAL`, where the epoch is
-    random and identifies this table's history. A client with a digest from another epoch gets the whole table.
+    Every update that changes something gets the next serial number. A digest has the form `EPOCH.SERIAL`. The epoch is
+    a random string that is chosen whenever the table starts empty, as after a change of leader. A client with a digest
+    from another epoch gets the whole table.
     """
 
     def __init__(self) -> None:
         self._epoch, self._serial = secrets.token_hex(8), 0
         self._apps: dict[str, tuple[int, NamedApp | None]] = {}
-        """For each app, the serial number of its last change and its names, which are None if it was removed."""
+        """For each app's id, the serial number of its last change and its names. A removed app has None as names."""
         self._header = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
+        """A response without apps. It supplies the other fields of every response, such as the leaders' addresses."""
         self._answers: dict[int, bytes] = {}
-        """The encoded responses for the current state, by the serial number that the client has."""
+        """The encoded responses for the current state, by the serial number in the client's digest."""
 
     @property
     def digest(self) -> str:
@@ -82,11 +84,11 @@ class NameTable:
     def update(self, apps: dict[str, NamedApp], header: NamesAnswer) -> bool:
         """Replace the table's content, and return whether anything has changed.
 
-        `header` holds the fields of a response other than the apps, such as the addresses of the leaders.
+        `template` is a response without apps. It supplies the other fields, such as the leaders' addresses.
         """
         if len(self._apps) > len(apps) + _MAX_REMOVED_APPS:
-            # Forget the removed apps, so that the table does not grow forever. The altered header makes sure that this
-            # counts as a change.
+            # Forget the removed apps, so that the table does not grow forever. The dummy digest makes the comparison of
+            # the templates below fail, so that this update counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
             self._header = msgspec.structs.replace(header, digest="differs")
 
@@ -109,11 +111,12 @@ class NameTable:
     def encode_changes_since(self, digest: str) -> bytes:
         """Return the JSON response with the apps that have changed since the state that `digest` identifies.
 
-        Removed apps are sent as null. If the digest is not one of this table's, the response has all existing apps and
+        Removed apps are sent as null. If this table has not issued the digest, the response has all existing apps and
         is marked `complete`.
         """
         epoch, _, number = digest.partition(".")
-        # The limit on the digits keeps `int` cheap, and the serial number -1 stands for a client that has nothing.
+        # Limit the digits, so that a huge number cannot make `int` slow. An unknown digest gets the serial number -1,
+        # which is before every change.
         is_known = epoch == self._epoch and number.isascii() and number.isdigit() and len(number) < 19
         serial = int(number) if is_known and int(number) <= self._serial else -1
 
@@ -142,7 +145,10 @@ class NameRoutes:
         self._changed = asyncio.Event()
         self._watching: asyncio.Task[None] | None = None
         self._lost_names_cache: tuple[Group | None, dict[str, dict[str, str]]] = (None, {})
-        """The root group at the last computation, and the names that each app then did not get because of conflicts."""
+        """The result of `find_lost_names`, and the root group for which it was computed.
+
+        If two apps ask for the same name, one app gets it. For the other app, it is a "lost name".
+        """
 
     def routes(self) -> list[web.RouteDef]:
         return [web.get("/v2/names", self.list)]
@@ -150,8 +156,8 @@ class NameRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the names of all apps, or with `?id=` of one app.
 
-        With `?after=DIGEST`, respond with the changes since that digest instead, after waiting up to `WAIT_SECONDS` for
-        one. Only admins and the hosts' controllers can poll in this way.
+        With `?after=DIGEST`, respond only with the changes since that digest. If there are none yet, wait up to
+        `WAIT_SECONDS` for a change. For users other than admins and the hosts' DNS services, `after` is ignored.
         """
         marathon = self._context.marathon
         login = get_non_admin_login(request)  # None for an admin
@@ -160,7 +166,7 @@ class NameRoutes:
             only = make_absolute(request.query["id"]) if "id" in request.query else None
             return make_json_response(request, {"apps": self.compute_app_names(only), "attached": marathon.has_names})
 
-        # Tell Marathon that hosts are serving its names. `has_names` reports this.
+        # Record that a host's DNS service is polling. `marathon.has_names` is true for as long as one does.
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh_table()
@@ -181,7 +187,7 @@ class NameRoutes:
             try:
                 began = time.monotonic()
                 self._refresh_table()
-                # A large cluster has many events and a slow refresh, so the pause below grows with this time.
+                # In a large cluster, events never stop and a refresh is slow. So the pause below grows with this time.
                 took = time.monotonic() - began
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS if context.core.deployments else WAIT_SECONDS):
@@ -209,7 +215,7 @@ class NameRoutes:
             self._changed = asyncio.Event()
 
     def compute_app_names(self, only: str | None = None) -> dict[str, NamedApp]:
-        """Return the DNS names, tasks and VIPs of each app and pod, or only of the one with the id `only`."""
+        """Return the DNS names, tasks and VIPs of each app and pod, or only of `only_id`."""
         marathon = self._context.marathon
         cached_root, lost_names = self._lost_names_cache
         if cached_root is not marathon.root:
@@ -221,9 +227,9 @@ class NameRoutes:
 
 
 def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str]) -> NamedApp:
-    """Return the DNS names, tasks and VIPs of one app or pod, with the problems that keep any from being served.
+    """Return the DNS names, tasks and VIPs of one app or pod, with a message for each name that cannot be served.
 
-    `lost_to` maps each name that this app does not get, because of a conflict, to the app that gets the name.
+    `lost_to` has the names that this app asks for but does not get. Each maps to the id of the app that gets the name.
     """
     staying = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
@@ -283,8 +289,8 @@ def _build_named_task(instance: Instance) -> NamedTask:
 def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, port: int) -> Iterator[Upstream]:
     """Yield the tasks to which the VIP with this name and port sends connections.
 
-    Each instance is judged by the labels of its own version of the app, because an upgrade may move the VIP to another
-    of the app's ports.
+    During an upgrade, the old and the new version of the app may put the VIP on different ports. So the VIP's labels
+    are read from each instance's own version.
     """
     for instance in instances:
         vips, _problems = vip_labels(instance.app)
@@ -301,7 +307,8 @@ def _find_upstreams(marathon: Marathon, instances: list[Instance], name: str, po
 def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None:
     """Return the address and the port number at which the instance's port with this index is reached, or None.
 
-    That is the agent's address and the host port. Without a host port, it is the container's own address and port.
+    If the port is mapped to the host, these are the agent's address and the host port. Otherwise they are the
+    container's own address and port.
     """
     host_ports = _list_host_ports(instance)
     if index < len(host_ports) and (host_port := host_ports[index]):

@@ -1,8 +1,9 @@
-"""Decides which Docker apps get the mark `neverRoot`, which makes the agents keep their tasks from running as root.
+"""Decides which Docker apps get the mark `neverRoot`. The agents do not run a marked app's tasks as root.
 
 A container that runs as root and has a volume could be used to become root on the host. So when a user who is not an
-admin deploys such an app, Marathon marks it. An app can also ask for the mark with the label `MESOSCTL_NEVER_ROOT`. The
-mark is stored in the app's `versionInfo`, and `mesosctl.runtime.container_rights` describes what the agents do with it.
+admin deploys such an app, Marathon marks it. An app can also ask for the mark with the label `MESOSCTL_NEVER_ROOT`.
+
+The mark is stored in the app's `versionInfo`. `mesosctl.runtime.container_rights` describes how the agents enforce it.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from mesosctl.shared.marathon_model.own_labels import NEVER_ROOT
 def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:
     """Return the new tree of groups, with the mark set or cleared on each app whose configuration changes.
 
-    `login` is the user who makes the change, or None for an admin. `users` has the default Unix users of tasks.
+    `login` is the API user who makes the change, or None for an admin. `users` says which Unix account a task gets if
+    its definition has no `user`.
     """
     marked = []
     for before, after in find_touched_specs(old, new).values():
@@ -37,8 +39,9 @@ def apply_never_root_marks(old: Group, new: Group, login: LoginEntry | None, use
 def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, users: TaskUsers) -> bool:
     """Return whether an app must have the mark after it changes from `before` (None if it is new) to `after`.
 
-    A "resident" app has persistent volumes, whose files belong to the Unix user that it has been running as. So it
-    keeps that user, whoever changes the app, until somebody sets another `user`.
+    A "resident" app has persistent volumes. Their files belong to the Unix account under which the app has run so far.
+    Setting or clearing the mark could change that account, and lock the app out of its own data. So these rules avoid
+    changing the mark of a resident app while the field `user` stays the same.
     """
     if NEVER_ROOT in after.labels:
         return True
@@ -56,7 +59,8 @@ def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, us
     if before is not None and before.resident and before.user is None and after.user is None:
         return False
 
-    # Mark the app only if the mark matters: if it changes which of the app's privileges are forbidden to this user.
+    # Some fields, such as volumes, are allowed to this user only if the app is marked. Mark the app if it has any of
+    # those.
     unmarked, marked = _with_mark(after, is_never_root=False), _with_mark(after, is_never_root=True)
     return find_forbidden_privileges(login, unmarked, users) != find_forbidden_privileges(login, marked, users)
 

@@ -3,9 +3,9 @@
 The overview says how the app is reached, which persistent volumes it has, and everything that is wrong with it. An app
 is reached by DNS names, by virtual IP addresses (VIPs), or through the ingress, the cluster's load balancer.
 
-Two parts have paths of their own, because they are costly. For `/v2/overview/usage`, the agents spend a second
-measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks to see whether
-they listen on their ports.
+Two kinds of information are costly to get, and therefore have separate paths. For `/v2/overview/usage`, the agents
+spend a second measuring the resources that the instances use. For `/v2/overview/ports`, Marathon connects to the tasks
+to see whether they listen on their ports.
 """
 
 from __future__ import annotations
@@ -43,10 +43,9 @@ class OverviewRoutes:
         ]
 
     async def show(self, request: web.Request) -> web.Response:
-        """Respond with the app's diagnosis (its status and the cause), DNS names, VIPs, volumes and distinct
-        warnings.
-        """
+        """Respond with the app's diagnosis (its status and the cause), DNS names, VIPs, volumes and warnings."""
         marathon, spec = self._context.marathon, _get_requested_spec(self._context, request)
+        # `has_names` says whether the cluster runs a DNS service for apps.
         dns = self._names.compute_app_names(spec.id)[spec.id] if marathon.has_names else NamedApp()
 
         warnings = (
@@ -109,9 +108,10 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     if isinstance(spec, Pod):
         messages = pod_problems(spec)
     else:
+        # `exposure` is what the app's labels ask of the ingress: a route for each published port.
         exposure = marathon.routes.apps[spec.id].exposure
-        # If the ingress has refused a port's route, the status of the route's URL already gives the reason. So a
-        # problem that keeps such a port from being served (`ends_service`) needs no warning.
+        # A problem with `ends_service` keeps its port from being served. If the port's route is listed as refused, the
+        # status of the route's URL already shows that problem, so no warning is needed.
         refused_port_indexes = {route.index for route in exposure.refused}
         messages = [
             str(problem)
@@ -125,7 +125,7 @@ def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
     """Yield a warning for each secret that has changed since some of the running instances were launched."""
     instance_counts: Counter[str] = Counter()
     for instance in marathon.instances(spec.id):
-        # An instance that is leaving is being killed, so its old secrets no longer matter.
+        # Skip an instance that is being killed, because its old secrets no longer matter.
         if instance.task and not marathon.is_leaving(instance):
             instance_counts.update(marathon.secrets.list_outdated_names(instance.app, instance.task.staged_at))
 
@@ -138,7 +138,8 @@ def _warn_of_old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarni
 def _warn_of_rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield a warning for each of the app's secrets that was rolled back to an earlier value.
 
-    Whoever set the newer value may not know of the rollback, and may already have revoked the earlier value.
+    The person who set the newer value may not know about the rollback. They may already have revoked the earlier value,
+    so that it no longer works.
     """
     for _, name in secret_sources(spec):
         if (stored_secret := marathon.secrets.sealed.get(name)) and stored_secret.is_rollback:

@@ -1,8 +1,10 @@
 """Routes the requests to Marathon's API whose paths contain the id of an app, a pod or a group.
 
-An id can contain slashes, as in `/v2/apps/shop/web/tasks`, so aiohttp's router cannot tell where it ends.
-`make_routes_below` therefore sends everything below a prefix to one handler, which matches the rest of the path against
-regular expressions. `find_route` tells the authorization (`rights.py`) in advance which route a request will take.
+An id can contain slashes, as in `/v2/apps/shop/web/tasks`, so aiohttp's router cannot tell where the id ends.
+`make_routes_below` therefore sends everything below a prefix to one handler. That handler matches the rest of the path
+against regular expressions.
+
+`rights.py` authorizes a request before it is handled. It calls `find_route` to learn which route the request will take.
 """
 
 from __future__ import annotations
@@ -40,15 +42,16 @@ def make_routes_below(
 ) -> list[web.RouteDef]:
     """Return the aiohttp routes that dispatch `path`, and everything below it, to the handlers in `patterns`.
 
-    Each pattern is a regular expression for the rest of the path. That rest has single slashes and none at the end, and
-    is `/` if it is empty. Normally the first pattern that matches is used.
+    Each pattern is a regular expression for the rest of the path. Before matching, repeated and trailing slashes are
+    removed, and an empty rest becomes `/`. Normally the first pattern that matches is used.
 
-    A pattern's first captured group is the id, and `first` names its placeholder in `Route.name`. Any other group
-    becomes `{name}`. So `(/.+)/versions/([^/]+)` below `/v2/apps` becomes `/v2/apps/{app}/versions/{name}`.
+    A pattern's first captured group is the id. In `Route.name`, the id becomes a placeholder that is named by `first`,
+    and any other group becomes `{name}`. So `(/.+)/versions/([^/]+)` below `/v2/apps` becomes
+    `/v2/apps/{app}/versions/{name}`.
 
     A path can be ambiguous: `/celery/tasks` may be an app, or the tasks of the app `/celery`. If `exists` is given, a
-    pattern that captures an existing id is preferred. If neither id exists, a GET request goes to a pattern that has a
-    GET handler, so that the response is 404 and not 405.
+    pattern that captures an existing id is preferred. If neither app exists, a GET request goes to a pattern with a GET
+    handler, so that the response is 404 and not 405.
     """
     handle = _PatternDispatcher(path, patterns, first, exists).handle
     return [web.route(method, pattern, handle) for pattern in (path, path + "/{path:.*}") for method in _METHODS]
@@ -96,8 +99,8 @@ class _PatternDispatcher:
     def _match_request(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
         """Return the best match for the request's path and the handlers of its pattern, or `(None, {})`.
 
-        The result is stored in the request. The request is thus handled by the same route that it was authorized for,
-        even if an app is created or deleted in between.
+        The result is cached in the request. Otherwise, if an app were created or deleted meanwhile, a request could be
+        authorized for one route and then handled by another.
         """
         if _MATCH not in request:
             rest = make_absolute(request.match_info.get("path", ""))
@@ -110,9 +113,9 @@ class _PatternDispatcher:
         return match, handlers
 
     def _rank_match(self, request: web.Request, match: re.Match[str], handlers: Handlers) -> tuple[bool, bool]:
-        """Return a sort key, by which the best match is the smallest.
+        """Return a sort key for the match. The best match has the smallest key.
 
-        A match whose id exists is best. Among equals, a match that has no handler for this GET request comes last.
+        Matches whose id exists come first. As a tie-breaker for a GET request, patterns with a GET handler come first.
         """
         if self._exists is None or not match.groups():
             return False, False

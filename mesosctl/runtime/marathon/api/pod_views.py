@@ -1,10 +1,10 @@
 """Builds the JSON in which Marathon's REST API shows the status of pods, their instances and their containers.
 
 A pod is a group of containers that run together on one agent. Each instance of a pod has one task per container. The
-format is that of `types/podStatus.raml` in the RAML specification of the original Marathon.
+JSON follows `types/podStatus.raml` in the API specification of the original Marathon.
 
 `Instance.app` holds the pod's definition. A "condition" is Marathon's word for the state of an instance or a task.
-`format_version` formats any timestamp, since a version in Marathon is the time of a change.
+Marathon's versions are timestamps, so `format_version` is used here to format any time.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from mesosctl.shared.marathon_model.pod import PodContainer
 Json = dict[str, Any]
 
 _STATES = {Condition.PROVISIONED: "TASK_STAGING", Condition.UNREACHABLE_INACTIVE: "TASK_UNREACHABLE"}
-"""The Mesos task state for each condition whose state is not simply `TASK_` followed by the condition's name."""
+"""Maps a condition to a Mesos task state. For any other condition, the state is `TASK_` and the condition's name."""
 _RESOURCES = ("cpus", "mem", "disk", "gpus")
 _STAGING = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTING})
 PATH = "/v2/pods"
@@ -37,7 +37,7 @@ def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Jso
     """Return the status of a pod and of its instances. `failure` is the last failure of one of the pod's tasks.
 
     The pod is STABLE if it has exactly the desired number of instances, and all are stable and up to date. If there are
-    many instances, their list is lazy: it is only rendered while the response is encoded.
+    many instances, they are returned as a lazy list, and are rendered only while the response is encoded.
     """
     instances = marathon.instances(pod.id)
     is_stable_and_current = [
@@ -90,7 +90,7 @@ def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
         view["networks"] = networks
     if instance.reservation and (volumes := instance.reservation.volumes):
         view["localVolumes"] = [{"name": volume.path, "persistenceId": volume.id} for volume in volumes]
-    # The instance shows the message of its first task that has one.
+    # If several tasks have a status message, the instance shows the first message.
     for task in instance.tasks:
         if message := _get_status_message(task):
             view["message"] = message
@@ -102,8 +102,8 @@ def render_instance_status(marathon: Marathon, instance: Instance) -> Json:
 def render_killed_instance(marathon: Marathon, instance: Instance) -> Json:
     """Return the JSON with which the API confirms that an instance is killed.
 
-    It has the instance's status, as Marathon's documentation promises. It also has the fields that Marathon 1.5 really
-    sends, because its clients rely on them.
+    Marathon's documentation promises the instance's status, but Marathon 1.5 really sends other fields. Clients rely on
+    those, so the result has both.
     """
     agent, pod = instance.agent, instance.app
     start_times = [task.started_at for task in instance.tasks if task.started_at is not None]
@@ -205,7 +205,7 @@ def _format_status_time(task: InstanceTask) -> str:
 
 
 def _render_networks(tasks: Sequence[InstanceTask]) -> list[Json]:
-    """Return the networks that the tasks are attached to, each with their distinct IP addresses."""
+    """Return the networks that the tasks are attached to. Each network lists the tasks' IP addresses in it."""
     networks: dict[str | None, list[str]] = {}
     for task in tasks:
         container = task.status.container_status if task.status else None
@@ -221,7 +221,7 @@ def _render_networks(tasks: Sequence[InstanceTask]) -> list[Json]:
 
 
 def _sum_resources(pod: Pod) -> Json:
-    """Return the total resources of one instance: those of the pod's executor and of all its containers."""
+    """Return the total resources of one instance, adding up the pod's executor and all its containers."""
     needed = list_demands(pod)
     return {name: _round_amount(sum(float(getattr(resources, name)) for resources in needed)) for name in _RESOURCES}
 

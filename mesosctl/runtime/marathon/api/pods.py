@@ -1,11 +1,12 @@
 """The handlers of `/v2/pods` and the paths below it, which list, create, replace and delete pods.
 
-This is part of Marathon's REST API. A pod is a group of containers that run together on one agent. Unlike an app, it
-cannot be updated in part: a request always has the whole definition. A subresource follows the pod's id after `::`, as
-in `/v2/pods/shop/web::status`.
+This is part of Marathon's REST API. A pod is a group of containers that run together on one agent. Unlike an app, a pod
+cannot be updated in part: a request always has the whole definition. In a path, a subresource follows the pod's id
+after `::`, as in `/v2/pods/shop/web::status`.
 
-Long responses are encoded in pieces, so that other requests are served meanwhile. `Later` is a lazy list for that
-purpose, and concurrent identical requests can share one such response.
+Long responses are encoded in pieces, so that other requests are served meanwhile. `Later(render, items)` is a lazy
+list, whose items are rendered only during that encoding. With `make_shared_response`, concurrent requests for the same
+URL share one response.
 """
 
 from __future__ import annotations
@@ -98,7 +99,7 @@ class Pods:
         return self._respond_with_pod(request, deployment, edit.id, status=201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
-        """Replace the definition of an existing pod. If the body has an id, it must be the one in the URL."""
+        """Replace the definition of an existing pod. If the body has an id, it must equal the id in the URL."""
         raw = await read_definition(request, "pod")
         raw_with_id = {"id": id} | raw if isinstance(raw, dict) else raw
         if read_id(raw_with_id) not in (id, ""):
@@ -146,7 +147,7 @@ class Pods:
         return views
 
     def _respond_with_pod(self, request: web.Request, deployment: Deployment, id: str, status: int) -> web.Response:
-        """Respond with the pod's definition as it will be after the deployment, whose id is put into a header."""
+        """Respond with the pod's definition as it will be after the deployment. A header gives the deployment's id."""
         pod = find_pod(deployment.target, id)
         assert pod is not None
         location = f"{PATH}{id}" if status == 201 else None

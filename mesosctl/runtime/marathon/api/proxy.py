@@ -40,7 +40,7 @@ _HOP_BY_HOP_HEADERS = frozenset(
 )
 """The headers that belong to a single connection, and are therefore not forwarded."""
 _NEVER_ADDED = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.USER_AGENT)
-"""Headers that the leader gets only if the client has sent them."""
+"""aiohttp must not add its defaults for these headers. The leader gets them only if the client has sent them."""
 WAIT_SECONDS = 2.5
 """How long a request waits for a new leader. A change of leader usually takes less."""
 POLL_SECONDS = 0.05
@@ -48,7 +48,7 @@ POLL_SECONDS = 0.05
 
 
 class _LeaderAbsentError(Exception):
-    """No connection to the leader could be made, so it has not seen the request."""
+    """No connection to the leader could be made, so the leader has not seen the request."""
 
 
 class Proxy:
@@ -62,24 +62,27 @@ class Proxy:
         read_timeout: float,
         tls: Client | None,
     ) -> None:
-        """Set up the proxy, and register it to be told when the leader changes.
+        """Set up the proxy, and register a callback for changes of the leader.
 
-        `leadership.own` is this Marathon's address, and `leadership.leader` the leader's, as `host:port`. `scheme` is
-        `http` or `https`, as in this Marathon's own URL. The timeouts are in seconds. `tls` has the client settings
-        from which `TlsChoice` decides how to connect to the leader.
+        `leadership.own` is this Marathon's address and `leadership.leader` is the leader's address, both as
+        `host:port`. `scheme` is `http` or `https`, as in this Marathon's own URL. The timeouts are in seconds. `tls`
+        has this Marathon's settings as a TLS client, if any.
         """
         self._leadership = leadership
         self._scheme = scheme
         self._via = f"1.1 {leadership.own}"
         self._timeout = aiohttp.ClientTimeout(total=None, sock_connect=connect_timeout, sock_read=read_timeout)
+
         self._is_tls_optional = tls is not None and tls.downgrades
         """Whether TLS is optional, so that the leader's scheme may differ from this Marathon's."""
         self._tls = TlsChoice(tls)
+        """Decides whether a connection to the leader uses TLS or plain HTTP."""
         self._negotiated_tls: tuple[str, Client | None] | None = None
         """The leader that was contacted last, and the TLS settings for it (None for plain HTTP)."""
+
         self._waiting: dict[asyncio.Timeout, str] = {}
-        """For each forwarded request that has no response yet: the timeout that can abort it, and the leader it went
-        to.
+        """The forwarded requests that have no response yet. Maps each request's timeout to the leader that it
+        awaits.
         """
         leadership.follow = self._on_leader_change
 
@@ -98,8 +101,8 @@ class Proxy:
     def middleware(self) -> Middleware:
         """Return the middleware that handles a request locally if this Marathon leads, and forwards it otherwise.
 
-        If the leader changes meanwhile, the request is sent again to the new leader, unless the former leader may
-        already have carried out a change that the request asks for.
+        If the leader changes while a request is being forwarded, the request is sent again to the new leader. The
+        exception is a request for a change that the former leader may already have carried out.
         """
 
         @web.middleware
@@ -111,7 +114,7 @@ class Proxy:
             while True:
                 if not is_local_path:
                     await self._wait_for_leader()
-                # `serves` means that this Marathon is elected and `ready`, that is, has loaded its stored state.
+                # `serves` is true once this Marathon is elected and has loaded its stored state.
                 if is_local_path or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
@@ -136,7 +139,8 @@ class Proxy:
     async def _forward_until_replaced(self, request: web.Request, leader: str) -> web.StreamResponse:
         """Forward the request, and raise TimeoutError as soon as another Marathon becomes the leader.
 
-        A leader that hangs would never respond. The timeout has no deadline: only `_on_leader_change` makes it expire.
+        Without this, the request would keep waiting for a former leader that hangs. The timeout has no deadline. It
+        only gives `_on_leader_change` a way to abort the request.
         """
         timeout = asyncio.timeout(None)
         self._waiting[timeout] = leader
@@ -156,7 +160,7 @@ class Proxy:
                 timeout.reschedule(0)  # expires at once
 
     async def _wait_for_leader(self) -> None:
-        """Wait until this Marathon or another one leads. Raise a 503 error if none does within `WAIT_SECONDS`."""
+        """Wait until any Marathon leads. Raise a 503 error if there is still no leader after `WAIT_SECONDS`."""
         leadership = self._leadership
         if not await _wait_until(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
             raise ApiError(503, "Could not determine the current leader")
@@ -178,7 +182,7 @@ class Proxy:
 
         headers = CIMultiDict((k, v) for k, v in request.headers.items() if k.lower() not in _HOP_BY_HOP_HEADERS)
         headers.add(VIA_HEADER, self._via)
-        # The leader compares the `Origin` header with the host that the client asked for.
+        # To detect cross-site requests, the leader compares `Origin` with the host that the client asked for.
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))
         # Any client can forge `X-Forwarded-For`, so the leader also gets the client's address with a signature.
         headers[CLIENT_HEADER] = get_signed_client_address(request)

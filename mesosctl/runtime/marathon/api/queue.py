@@ -33,14 +33,19 @@ class Queue:
         return [web.get("/v2/queue", self.list), web.delete("/v2/queue/{path:.+}", self.reset)]
 
     async def list(self, request: web.Request) -> web.Response:
-        """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item."""
+        """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item.
+
+        Concurrent requests share one response, which is built by calling `view`. `Later` is a lazy list: each item is
+        rendered only while the response is encoded.
+        """
         embed = request.query.getall("embed", [])
 
         def view() -> object:
             marathon = self._context.marathon
 
             def render_with_diagnosis(item: QueueItem) -> Json:
-                # The diagnosis is only sent on request, because marathon-python fails on a field that it does not know.
+                # The diagnosis is sent only on request, because the client library marathon-python fails on unknown
+                # fields.
                 diagnosis = {"diagnosis": marathon.diagnose(item.app)} if "diagnosis" in embed else {}
                 return _render_item(item, with_offers="lastUnusedOffers" in embed) | diagnosis
 
@@ -55,7 +60,7 @@ class Queue:
             raise web.HTTPNotFound
 
         id = make_absolute(id)
-        # A user who may change only certain groups must have this app in one of them.
+        # Refuse the request unless the caller may change this app.
         require_own(request, [id])
         marathon = self._context.marathon
         if not any(item.app.id == id for item in marathon.queue()):
@@ -68,7 +73,7 @@ class Queue:
 def _render_item(item: QueueItem, with_offers: bool) -> Json:
     """Return the JSON of one queue item: the app, the number of waiting instances, the delay, and the offers seen.
 
-    `format_version` formats any timestamp, since a version in Marathon is the time of a change.
+    Marathon's versions are timestamps, so `format_version` is used to format any time.
     """
     delay_left = max(0.0, item.delayed_until - time.time())
     summary: Json = {

@@ -18,7 +18,7 @@ from mesosctl.runtime.marathon.core.structs import TaskPlace
 from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
 MAX_AGENTS = 50
-"""The most agents that are asked for one request. Asking is costly, because an agent measures all its containers."""
+"""One request asks at most this many agents. Asking is costly, because an agent measures all its containers."""
 _TIMEOUT = aiohttp.ClientTimeout(total=15, sock_connect=5)
 
 
@@ -28,7 +28,10 @@ class _ContainerUse(msgspec.Struct):
     framework_id: str | None
     executor_id: str
     container_id: str | None
-    """Set only for a container that is nested in an executor's container. The executor's numbers include it."""
+    """Set only for a container that is nested in an executor's container.
+
+    The executor's numbers already include its nested containers.
+    """
     cpus: float | None = None
     mem_bytes: int | None = None
     disk_bytes: int | None = None
@@ -41,10 +44,12 @@ class _AgentUse(msgspec.Struct):
 async def measure_instances(
     master: LeadingMaster, login: str | None, framework_id: str, places: Sequence[TaskPlace]
 ) -> dict[str, InstanceUse]:
-    """Return what the instances use, by instance id. `places` says where each of their tasks runs.
+    """Return the resources that the instances use, by instance id.
 
-    An instance is omitted if its agent does not respond. `login` is the value of the user's `Authorization` header.
-    Raise ApiError if the master refuses or cannot be asked.
+    `places` has the ids and the agent of each task of these instances. `authorization` is the value of the user's
+    `Authorization` header.
+
+    An instance is omitted if its agent does not respond. Raise ApiError if the master refuses or cannot be asked.
     """
     agent_ids = list(dict.fromkeys(place.agent_id for place in places))[:MAX_AGENTS]
     if not agent_ids:

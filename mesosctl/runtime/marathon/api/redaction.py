@@ -25,7 +25,10 @@ from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model.job import job_path
 
 _SERVICE_ACCOUNT_KINDS = ("names", "ingress")
-"""The kinds of account that the DNS and load balancer services use. Each needs its own endpoint unredacted."""
+"""The kinds of account that the DNS service and the load balancer use.
+
+These accounts cannot read the definitions of apps. Each service needs the response of its own endpoint unredacted.
+"""
 _OWNER_FIELDS = ("appId", "runSpecId", "id")
 """Fields that tell which app an object belongs to."""
 _LONG_BYTES = 2**16
@@ -66,21 +69,22 @@ async def redact_json(json: bytes, login: LoginEntry) -> bytes:
 
 
 def _redact_value(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
-    """Return a copy of a decoded JSON value, with what this user may not see replaced by asterisks.
+    """Return a copy of a decoded JSON value, in which asterisks replace whatever this user may not see.
 
-    `is_own` says whether the value belongs to an app or a job that the user may change. An object that names an app or
-    a job decides this anew for everything inside it.
+    `is_own` says whether the value belongs to an app or a job that the user may change. A nested value inherits
+    `is_own` from the enclosing object, unless it has the id of an app or a job itself.
     """
     if isinstance(value, list):
         return [_redact_value(item, login, is_own=is_own) for item in value]
     if not isinstance(value, dict):
-        # In any other string, only the credentials in URLs are masked.
+        # Here the name of the field is not known, so only the credentials in URLs are masked.
         return mask_value(ValueKind.TEXT, value) if isinstance(value, str) and not is_own else value
 
-    # The owner is the first id of an app in the object. Such an id is a path, unlike the id of a task or a deployment.
+    # Find the app that this object belongs to. An app's id begins with a slash, unlike the id of a task or a
+    # deployment.
     possible_ids = (value.get(name) for name in _OWNER_FIELDS)
     owner = next((id for id in possible_ids if isinstance(id, str) and id.startswith("/")), None)
-    # An object with `run` is a job, whose id is not a path.
+    # An object with the field `run` is a job. `job_path` turns the job's id into a path like an app's id.
     if isinstance(value.get("run"), dict) and isinstance(value.get("id"), str):
         owner = job_path(value["id"])
     if owner:
@@ -112,5 +116,8 @@ def _mask_sensitive_fields(json_object: dict[str, Any]) -> dict[str, Any]:
 
 
 def _mask_unless_reference(kind: ValueKind, value: object) -> object:
-    """Mask a string. Anything else is kept: an object in place of a value only refers to a secret by its name."""
+    """Return a string masked, and any other value unchanged.
+
+    A value such as `{"secret": "db"}` only refers to a secret by its name, and reveals nothing.
+    """
     return mask_value(kind, value) if isinstance(value, str) else value

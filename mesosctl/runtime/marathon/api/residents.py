@@ -1,11 +1,12 @@
 """The handlers of `/v2/volumes` in Marathon's REST API, for backing up, restoring and moving persistent volumes.
 
-An instance with persistent volumes is called "resident". A client can "hold" it, which keeps it stopped while the
-client reads or fills its volumes, and can move it to another agent in several steps. The client copies the data itself.
-These handlers only parse the requests; `core/residents.py` carries out the steps and describes them.
+An instance with persistent volumes is called "resident". A client can "hold" such an instance: Marathon then keeps the
+instance stopped, so that the client can read or fill the volumes. A move to another agent takes the steps `move`,
+`hold`, `switch` and `finish`, and the client copies the data before `switch`. These handlers only parse the requests.
+`core/residents.py` carries out the steps and describes them.
 
-An instance's "incarnation" is a number that grows with each task that it starts. A client sends the incarnation that it
-last saw, so that its request is refused if a task has run since, and may have changed the data.
+An instance's "incarnation" is a number that grows with each of its tasks. A client sends the incarnation that it last
+saw. If a task has run since then, the data may have changed, and the request is refused.
 """
 
 from __future__ import annotations
@@ -74,7 +75,8 @@ class _StartOverCall(_Call, frozen=True):
 class ResidentRoutes:
     """The handlers that list resident instances and change them.
 
-    After a change is stored, the response is the instance, or status 204 if the change has removed it.
+    A handler responds once its change is stored. The response describes the instance, or has status 204 if the change
+    has removed the instance.
     """
 
     def __init__(self, context: Context) -> None:
@@ -101,7 +103,8 @@ class ResidentRoutes:
         """Respond with all resident instances, and with flags that tell clients which features this Marathon has."""
         residents = self._context.marathon.residents
         views = ResidentList(tuple(map(residents.describe, residents.all())), adds_on_host=True, starts_over=True)
-        # Clients delete data based on this list, so it must be stored first: the next leader has to agree with it.
+        # Clients delete data based on this list. Wait until the listed state is stored, so that a new leader cannot
+        # contradict it.
         await self._context.writer.flush()
         return make_json_response(request, views)
 
@@ -110,7 +113,7 @@ class ResidentRoutes:
         return make_json_response(request, LostVolumeList(tuple(self._context.marathon.residents.lost_volumes())))
 
     async def add(self, request: web.Request) -> web.Response:
-        """Give an app a new instance that is held, so that it gets volumes without running."""
+        """Add an instance to an app, and hold it at once. The instance gets its volumes, but starts no task."""
         call, marathon = await _read_call(request, _AddCall), self._context.marathon
         app = marathon.specs.get(make_absolute(call.app))
         if app is None:
@@ -129,14 +132,15 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def release(self, request: web.Request) -> web.Response:
-        """End the instance's hold. If a `reason` is given, a hold with a different reason stays."""
+        """End the instance's hold. If the request gives a `reason`, only a hold with that reason is ended."""
         call, instance = await _read_call(request, _ReleaseCall), self._get_instance(request)
         self._context.marathon.residents.release(instance, call.reason)
         return await self._respond_when_stored(request, instance.id)
 
     async def rename(self, request: web.Request) -> web.Response:
-        """Set the host name that the task of a held instance will have, to match the data that was put into its
-        volumes.
+        """Set the host name for the container of a held instance.
+
+        Some programs store their data under their host name, so restored data needs the name that it was written with.
         """
         call, instance = await _read_call(request, _RenameCall), self._get_instance(request)
         self._context.marathon.residents.rename(instance, call.hostname)
@@ -173,8 +177,9 @@ class ResidentRoutes:
         return await self._respond_when_stored(request, instance.id)
 
     async def start_over(self, request: web.Request) -> web.Response:
-        """Abandon the instance's volumes on a lost host, and hold the instance until a client has filled new
-        volumes.
+        """Abandon the instance's volumes on a lost host, and give it new volumes.
+
+        The instance is held, so that a client can fill the new volumes from a backup.
         """
         call, instance = await _read_call(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
