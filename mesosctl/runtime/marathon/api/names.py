@@ -81,7 +81,7 @@ class NameTable:
     def digest(self) -> str:
         return f"{self._epoch}.{self._serial}"
 
-    def update(self, apps: dict[str, NamedApp], header: NamesAnswer) -> bool:
+    def update(self, apps: dict[str, NamedApp], template: NamesAnswer) -> bool:
         """Replace the table's content, and return whether anything has changed.
 
         `template` is a response without apps. It supplies the other fields, such as the leaders' addresses.
@@ -90,7 +90,7 @@ class NameTable:
             # Forget the removed apps, so that the table does not grow forever. The dummy digest makes the comparison of
             # the templates below fail, so that this update counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
-            self._header = msgspec.structs.replace(header, digest="differs")
+            self._header = msgspec.structs.replace(template, digest="differs")
 
         changed: list[str] = []
         for id in self._apps.keys() | apps.keys():
@@ -99,11 +99,11 @@ class NameTable:
                 if known_names == apps.get(id):
                     continue
             changed.append(id)
-        if not changed and header == self._header:
+        if not changed and template == self._header:
             return False
 
         self._serial += 1
-        self._header = header
+        self._header = template
         self._answers = {}
         self._apps |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
@@ -163,8 +163,10 @@ class NameRoutes:
         login = get_non_admin_login(request)  # None for an admin
         after = request.query.get("after")
         if after is None or (login and login.kind != "names"):
-            only = make_absolute(request.query["id"]) if "id" in request.query else None
-            return make_json_response(request, {"apps": self.compute_app_names(only), "attached": marathon.has_names})
+            only_id = make_absolute(request.query["id"]) if "id" in request.query else None
+            return make_json_response(
+                request, {"apps": self.compute_app_names(only_id), "attached": marathon.has_names}
+            )
 
         # Record that a host's DNS service is polling. `marathon.has_names` is true for as long as one does.
         marathon.note_names()
@@ -188,20 +190,20 @@ class NameRoutes:
                 began = time.monotonic()
                 self._refresh_table()
                 # In a large cluster, events never stop and a refresh is slow. So the pause below grows with this time.
-                took = time.monotonic() - began
+                refresh_seconds = time.monotonic() - began
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(_RECHECK_SECONDS if context.core.deployments else WAIT_SECONDS):
                         await subscription.next()
             finally:
                 context.bus.unsubscribe(subscription)
-            await asyncio.sleep(max(_MIN_PAUSE_SECONDS, 4 * took))
+            await asyncio.sleep(max(_MIN_PAUSE_SECONDS, 4 * refresh_seconds))
 
     def _refresh_table(self) -> None:
         """Recompute the table, and wake up the waiting requests if it has changed."""
         context = self._context
         master_url = context.master and context.master.url
         host, _, port = context.leadership.own.rpartition(":")  # this Marathon's own address
-        header = NamesAnswer(
+        template = NamesAnswer(
             digest="",
             apps={},
             complete=True,
@@ -210,11 +212,11 @@ class NameRoutes:
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
 
-        if self._table.update(self.compute_app_names(), header):
+        if self._table.update(self.compute_app_names(), template):
             self._changed.set()
             self._changed = asyncio.Event()
 
-    def compute_app_names(self, only: str | None = None) -> dict[str, NamedApp]:
+    def compute_app_names(self, only_id: str | None = None) -> dict[str, NamedApp]:
         """Return the DNS names, tasks and VIPs of each app and pod, or only of `only_id`."""
         marathon = self._context.marathon
         cached_root, lost_names = self._lost_names_cache
@@ -222,7 +224,7 @@ class NameRoutes:
             lost_names = find_lost_names(marathon.specs.values())
             self._lost_names_cache = (marathon.root, lost_names)
 
-        specs = (spec for spec in marathon.specs.values() if only in (None, spec.id))
+        specs = (spec for spec in marathon.specs.values() if only_id in (None, spec.id))
         return {spec.id: _build_named_app(marathon, spec, lost_names.get(spec.id, {})) for spec in specs}
 
 
@@ -231,7 +233,7 @@ def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str])
 
     `lost_to` has the names that this app asks for but does not get. Each maps to the id of the app that gets the name.
     """
-    staying = [
+    staying_instances = [
         instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
     ]
 
@@ -242,7 +244,7 @@ def _build_named_app(marathon: Marathon, spec: RunSpec, lost_to: dict[str, str])
             port=vip.port,
             checked=_has_health_check(spec, vip.port_index),
             instances=spec.instances,
-            upstreams=tuple(_find_upstreams(marathon, staying, vip.name, vip.port)),
+            upstreams=tuple(_find_upstreams(marathon, staying_instances, vip.name, vip.port)),
         )
         for vip in labels
         if f"{vip.name}.{VIP_DOMAIN}" not in lost_to

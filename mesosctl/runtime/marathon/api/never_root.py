@@ -46,17 +46,19 @@ def _needs_mark(before: RunSpec | None, after: App, login: LoginEntry | None, us
     if NEVER_ROOT in after.labels:
         return True
 
-    # While `user` stays the same, the mark stays on a resident app, and on an app that got it through the label.
-    was_marked = isinstance(before, App) and before.is_never_root and before.user == after.user
-    if before and was_marked and (before.resident or NEVER_ROOT in before.labels):
-        return True
+    # A resident app keeps its mark, and so does an app that got the mark through the label, unless `user` changes.
+    if isinstance(before, App) and before.is_never_root:
+        has_lasting_mark = before.resident or NEVER_ROOT in before.labels
+        if has_lasting_mark and before.user == after.user:
+            return True
 
-    # An admin's change adds no mark. It keeps a mark that the new definition has, unless it changes the user.
+    # An admin's change adds no mark. If the new definition already has the mark, it stays unless `user` changes.
     if login is None:
         return after.is_never_root and before is not None and before.user == after.user
 
-    # An unmarked resident app without a `user` was defined by an admin, and its data may need root.
-    if before is not None and before.resident and before.user is None and after.user is None:
+    # An unmarked resident app without a `user` was defined by an admin. It may need root to read its data.
+    was_resident_without_user = before is not None and before.resident and before.user is None
+    if was_resident_without_user and after.user is None:
         return False
 
     # Some fields, such as volumes, are allowed to this user only if the app is marked. Mark the app if it has any of

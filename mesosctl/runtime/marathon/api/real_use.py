@@ -42,7 +42,7 @@ class _AgentUse(msgspec.Struct):
 
 
 async def measure_instances(
-    master: LeadingMaster, login: str | None, framework_id: str, places: Sequence[TaskPlace]
+    master: LeadingMaster, authorization: str | None, framework_id: str, places: Sequence[TaskPlace]
 ) -> dict[str, InstanceUse]:
     """Return the resources that the instances use, by instance id.
 
@@ -55,7 +55,7 @@ async def measure_instances(
     if not agent_ids:
         return {}
 
-    agents = await _fetch_agent_usage(master, login, agent_ids)
+    agents = await _fetch_agent_usage(master, authorization, agent_ids)
     by_executor: dict[tuple[str, str], _ContainerUse] = {}
     for agent_id, agent in agents.items():
         if not agent:
@@ -76,11 +76,11 @@ async def measure_instances(
 
 
 async def _fetch_agent_usage(
-    master: LeadingMaster, login: str | None, agent_ids: Sequence[str]
+    master: LeadingMaster, authorization: str | None, agent_ids: Sequence[str]
 ) -> dict[str, _AgentUse | None]:
     """Ask the master what the containers on these agents use. An agent that did not respond maps to None."""
     url = master.url.with_path("/page/agents/usage").with_query([("agent_id", id) for id in agent_ids])
-    headers = {hdrs.AUTHORIZATION: login} if login else {}
+    headers = {hdrs.AUTHORIZATION: authorization} if authorization else {}
 
     try:
         async with (
