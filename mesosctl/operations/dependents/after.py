@@ -1,11 +1,12 @@
 """Checks after an operation that the apps and pods which worked before it still work.
 
-`rule.Dependents` calls `select_working_apps` with the list of apps that Marathon gave before the first change, and then
-`await_working`. An app is checked only if all its instances were ready, and only as long as nobody changes or scales
-it. It works again when as many instances are ready and the ingress (the cluster's load balancer) serves the same URLs.
-If all apps work at the first poll, there is no wait.
+`select_working_apps` chooses the apps to check, from a list that Marathon gave before the first change. It chooses only
+apps whose instances were all ready. `await_working` then polls Marathon until these apps have recovered. An app has
+recovered when it has as many ready instances as before, and the ingress (the cluster's load balancer) serves the same
+URLs. If somebody changes or scales an app in the meantime, that app is no longer checked.
 
-A "refusal" is a failed safety check. `context.accepted` has those that the operator has overridden with `--accept`.
+A "refusal" is a failed safety check. `context.accepted` has the refusals that the operator has overridden with
+`--accept`.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ SETTLE_SECONDS = 180.0
 REPORT_SECONDS = 20.0
 """How long the ingress may take to tell Marathon's new leader which URLs it serves.
 
-An ingress of an earlier release never reports that.
+The ingress of an older mesosctl release never sends this report, so a missing report is not an error.
 """
 QUIET_SECONDS = 5.0
 """How long to wait before printing which apps are being waited for."""
@@ -52,7 +53,7 @@ class Shortfall(NamedTuple):
 
     reason: str
     is_certain: bool = True
-    """False if the app may well be working, because it is only unknown whether the ingress serves its URL."""
+    """False if the app may well be working: its instances are ready, but the state of one of its URLs is unknown."""
 
 
 def select_working_apps(
@@ -60,12 +61,12 @@ def select_working_apps(
 ) -> dict[str, AppState]:
     """Return the apps and pods that worked before the operation and must work after it, by id.
 
-    Apps that are expected to suffer are omitted:
+    An app is omitted if the operator already knows that it will be harmed. That is the case if:
 
-    - those in `named`, which the plan has listed;
-    - those that an accepted refusal lists;
-    - those with an instance on an agent that loses its tasks, such as one of the `lost` hosts, which the operation
-      does not contact.
+    - its id is in `named`, which has the apps that the operation's plan has warned about;
+    - an accepted refusal lists it;
+    - it has an instance on an agent that loses its tasks. For example, the agent may be on one of the `lost` hosts,
+      which the operator has given up.
     """
     accepted = context.accepted.problems
     if any(problem.id in APP_LOSING_REFUSALS for problem in accepted):
@@ -89,7 +90,8 @@ def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> 
 
     unreachable = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
-    # A refusal that lists apps has excused only those, so it does not excuse everything on its hosts.
+    # If a refusal lists apps, the operator has accepted harm to only those apps. The other apps on its hosts must still
+    # work afterwards.
     task_ending_refusals = (
         problem for problem in context.accepted.problems if problem.id in TASK_ENDING_REFUSALS and not problem.apps
     )
@@ -101,8 +103,9 @@ def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> 
 def await_working(context: ClusterReader, expected: Mapping[str, AppState], *, without: Collection[str]) -> None:
     """Poll Marathon until each of the `expected` apps has been seen working once.
 
-    Raises MesosctlError if some do not work within `SETTLE_SECONDS`. If the only open question is whether the ingress
-    serves some URLs, the wait ends with a warning after `REPORT_SECONDS`. The hosts in `without` are not asked.
+    Raises MesosctlError if some apps do not work within `SETTLE_SECONDS`. If the only open question is whether the
+    ingress serves some URLs, the wait ends with a warning after `REPORT_SECONDS`. `without` lists hosts that must not
+    be contacted.
     """
     hosts = listing.select_marathon_hosts(context, without=without)
     if not (hosts and expected):
@@ -157,15 +160,16 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
     # Between two crashes, the app may look ready. `cause` is Marathon's explanation of what is wrong.
     if now.crash_loop:
         return Shortfall(now.cause)
-    # Tasks on agents that have not returned since a master's failover look ready, but that is only their last known
-    # state.
+    # After a master's failover, some agents may not have reconnected yet. Their tasks look ready, but that is only the
+    # tasks' last known state.
     if now.diagnosis and now.diagnosis.absent_hosts:
         return Shortfall(now.cause)
     if now.ready_count < before.wanted:
         counts = f"{now.ready_count} of {plural(before.wanted, 'instance')} ready"
         return Shortfall(f"{counts}: {now.cause}" if now.cause else counts)
 
-    # A service port has a URL on each ingress host. A host that did not serve that port before need not do so now.
+    # A service port has a URL on each ingress host. A host that did not serve the port before the operation need not
+    # serve it now.
     served_routes = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
     unserved_urls = {url.url for url in before.urls if url.state != UrlState.SERVED}
     lost_urls: list[AppUrl] = []
@@ -182,7 +186,7 @@ def _find_shortfall(before: AppState, now: AppState) -> Shortfall | None:
 
 
 def _decode_states(listed: Listing) -> dict[str, AppState]:
-    # A `AppOrPod` pairs the decoded answer with its raw JSON.
+    # An `AppOrPod` pairs the decoded answer with its raw JSON.
     apps = (AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in listed.apps)
     pods = (AppOrPod(decode_answer(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
     return build_states([*apps, *pods])
@@ -193,7 +197,8 @@ def _is_working(app: AppState) -> bool:
     if app.deployments or (app.diagnosis and app.diagnosis.status != AppStatus.RUNNING):
         return False
     if is_pod(app.spec) and not all(instance.ready for instance in app.active):
-        return False  # the only sign of a pod's deployment on Apache's Marathon
+        # On Apache's Marathon, an instance that is not ready is the only sign that a pod is being deployed.
+        return False
     return 0 < app.wanted <= app.ready_count
 
 

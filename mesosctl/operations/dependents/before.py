@@ -1,11 +1,13 @@
 """Finds the apps, pods and jobs that an operation would deprive of something they use.
 
-`rule.Dependents` calls this before the first change. `find_withdrawals` compares what the hosts provide now (secrets,
-DNS names, the ingress or load balancer, agents) with what they will provide afterwards. Each thing that is taken away
-is a `Withdrawal`. `find_losses` then pairs each withdrawal with the apps, pods and jobs that use it, its "dependents".
+These functions run before the operation makes its first change. `find_withdrawals` compares what the hosts provide now
+with what they will provide afterwards: secrets, DNS names, agents, and the ingress (the load balancer). Each thing that
+is taken away is a `Withdrawal`. `find_losses` then pairs each withdrawal with its "dependents": the apps, pods and jobs
+that use the thing.
 
-The present state comes from the "facts" that each host has reported. The future state comes from the operation's
-`Impact`, whose field `applies` is the cluster configuration that it will apply, if any.
+The present state comes from the "facts" that each host has reported about itself. The future state comes from an
+`Impact`, in which the operation describes its own effects. If the operation reconfigures hosts, `impact.applies` is the
+new configuration of the cluster.
 
 Running tasks and persistent volumes are not covered here. An operation that destroys them lists the affected apps
 itself, in `Impact.interrupted`.
@@ -65,7 +67,7 @@ class Dependent(NamedTuple):
     """Its URLs that the ingress serves now."""
 
     def uses(self) -> Uses:
-        """Parse the definition, and return an object that tells what it uses."""
+        """Parse the definition, and return an object that tells whether it uses DNS names or the ingress."""
         from mesosctl.operations.dependents.uses import Uses  # most runs do not need Marathon's model
 
         return Uses(self.id, self.definition)
@@ -73,7 +75,7 @@ class Dependent(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Withdrawal:
-    """Something that the cluster provides, and may not after the operation."""
+    """The removal of something that apps may use, such as secrets or DNS names."""
 
     id: str
     """The id that the operator passes to `--accept` to allow the withdrawal."""
@@ -85,7 +87,7 @@ class Withdrawal:
     is_announced: bool = False
     """True if the withdrawal is the purpose of the operation, so that it needs no `--accept`."""
     is_certain: bool = True
-    """False if only Marathon's list of apps can show whether anything is taken away at all."""
+    """False if the facts cannot show whether anything is taken away. That then depends on the apps' definitions."""
 
 
 class Loss(NamedTuple):
@@ -110,7 +112,10 @@ def uses_names(dependent: Dependent) -> bool:
 
 
 def has_urls(dependent: Dependent) -> bool:
-    """Whether the dependent uses the ingress. A Marathon before 0.4 lists no URLs, so the labels are checked too."""
+    """Whether the dependent uses the ingress.
+
+    The labels are checked too, because the Marathon of mesosctl before 0.4 does not report URLs.
+    """
     return bool(dependent.urls) or dependent.uses().has_ingress_labels()
 
 
@@ -141,7 +146,8 @@ def find_withdrawals(context: ClusterReader, impact: Impact) -> list[Withdrawal]
         *_find_ca_withdrawal(context.cluster, impact),
     ]
 
-    # Applying the inventory can take away more, but only in the stages that the operation runs.
+    # The new configuration can take away more. An operation may run only some stages of the setup, and a stage that is
+    # skipped takes nothing away.
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
             withdrawals += [
@@ -167,7 +173,8 @@ def find_losses(withdrawals: Sequence[Withdrawal], listing: Listing) -> list[Los
 
 def _list_dependents(listing: Listing) -> Iterator[Dependent]:
     for app in listing.apps:
-        # This avoids AppState, which would make even a run without changes import all of Marathon's model.
+        # Read the raw JSON. Decoding the whole app would import all of Marathon's model, and slow down even a run that
+        # changes nothing.
         urls = msgspec.convert((app.get("diagnosis") or {}).get("urls", ()), list[AppUrl])
         yield Dependent(app["id"], app["id"], app, [url for url in urls if url.state == UrlState.SERVED])
     for pod in listing.pods:
@@ -193,7 +200,7 @@ def _find_secrets_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
 
 
 class _Accounts(NamedTuple):
-    """The accounts as which Marathon runs the commands and pods that have no `user`."""
+    """The Unix accounts that Marathon uses for commands and pods that have no `user`."""
 
     shared: str
     """The default account."""
@@ -206,10 +213,10 @@ class _Accounts(NamedTuple):
 
 
 def _find_account_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
-    """Yield a withdrawal if tasks without a `user` will run as another account than now.
+    """Yield a withdrawal if tasks without a `user` will run under a different Unix account.
 
-    This affects the tasks that write to a directory of their host. An agent gives a persistent volume to the new
-    account, but never changes the owner of a host directory.
+    This affects the tasks that write to a directory of their host. An agent makes the new account the owner of a
+    persistent volume, but never changes the owner of a host directory.
     """
     new = _Accounts.from_flags({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
     present = {_Accounts.from_flags(facts.mesos.marathon.flags) for facts in host_facts if facts.mesos.marathon}
@@ -248,13 +255,13 @@ def _writes_to_host_as_default_user(definition: Json) -> bool:
 
 
 def _find_leaving_agents_withdrawal(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
-    """Yield an announced withdrawal for the agents that the operation removes from the cluster, if there are any."""
+    """Yield a withdrawal if the purpose of the operation is to remove agents from the cluster."""
     if leaving := [host for host in cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
         yield replace(_make_agents_withdrawal(impact.applies or cluster, leaving), is_announced=True)
 
 
 def _find_former_agents_withdrawal(context: ClusterReader, cluster: Cluster) -> Iterator[Withdrawal]:
-    """Yield a withdrawal for the selected hosts that run an agent, but lack that role in the inventory."""
+    """Yield a withdrawal if selected hosts run an agent now, but the inventory no longer gives them the agent role."""
     hosts_with_facts = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [
         host for host in hosts_with_facts if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)
@@ -299,11 +306,13 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
 
 
 def _describe_for_constraints(flags: Mapping[str, str]) -> Json:
-    """Describe an agent with these flags as the master's `/slaves` would, with only the fields that constraints
-    test.
+    """Return the fields that placement constraints test, for an agent with these flags.
+
+    The format is the same as in the master's `/slaves` endpoint.
     """
     domain = None
-    with suppress(ValueError):  # it is not set, or names a file
+    # The flag is not JSON if it is unset, or if it is the path of a file.
+    with suppress(ValueError):
         domain = json.loads(flags.get("domain", ""))
     attributes = offered.parse_amounts(flags.get("attributes", ""))
     return {"hostname": flags.get("hostname", ""), "attributes": attributes, "domain": domain}
@@ -339,10 +348,10 @@ def _find_names_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Ite
 
 
 def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> Iterator[Withdrawal]:
-    """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs it now.
+    """Yield a withdrawal for the URLs that the ingress may stop serving, if a selected host runs an ingress now.
 
-    All URLs are lost if no host keeps the role. Otherwise, only the URLs outside the configured groups and ports are
-    lost.
+    All URLs are lost if no host keeps the ingress role. Otherwise, a URL is lost only if its app's group is not in
+    `ingress.groups`, or its port is not in `ingress.service_ports`.
     """
     if not any(INGRESS.service in facts.enabled for facts in host_facts):
         return
@@ -361,9 +370,9 @@ def _find_ingress_withdrawal(cluster: Cluster, host_facts: Sequence[Facts]) -> I
 
 
 def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
-    """Yield the withdrawals of DNS names and of the ingress, if the operation is meant to end those roles.
+    """Yield the withdrawals of DNS names and of the ingress, if the operation removes these services on purpose.
 
-    It is meant to end a role if it announces that in `impact.ends`, or if it removes all hosts that have the role.
+    A removal is on purpose if `impact.ends` lists the service's role, or if all hosts with that role leave the cluster.
     """
     for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
         hosts = cluster.with_role(role)

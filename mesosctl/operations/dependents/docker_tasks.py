@@ -1,7 +1,7 @@
 """Restarts Docker on an agent, and waits until Marathon has replaced the tasks that the restart has killed.
 
-Some restarts of the Docker daemon kill its containers. An operation then restarts one agent after the other, through
-`rule.Dependents`, so that the apps of one agent have recovered before the next is touched.
+Some restarts of the Docker daemon kill its containers. mesosctl makes such restarts on one agent at a time, and lets
+the apps recover before it moves on to the next agent.
 """
 
 from __future__ import annotations
@@ -25,8 +25,11 @@ def restart_and_wait(
 ) -> HostFailure | None:
     """Call `restart`, and wait until the host's Docker apps have as many ready instances as before.
 
-    `marathons` are the hosts that may be asked for the apps. Returns a failure if Marathon does not answer, in which
-    case nothing is restarted, or if the apps do not recover in time. Otherwise returns None.
+    `marathon_hosts` are the hosts that may be asked for the list of apps. `run` holds the SSH connections and what each
+    host has reported about itself.
+
+    Returns None on success, and a failure if the apps do not recover in time. If Marathon does not answer at the start,
+    Docker is not restarted, and a failure is returned too.
     """
     listed = wait_until(
         lambda: listing.fetch_in_run(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
@@ -48,7 +51,7 @@ def restart_and_wait(
     if not (killed_tasks and run.is_alive(host.name)):
         return None
 
-    # At first, these are all apps that had a killed task.
+    # Comparing the old list with itself yields the apps that need a replacement for a killed task.
     recovering = _find_recovering_apps(before, before, killed_tasks)
 
     def have_recovered() -> bool:
@@ -66,7 +69,7 @@ def restart_and_wait(
 
 def _decode_docker_apps(listed: Listing) -> dict[str, AppState]:
     apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
-    # A `AppOrPod` pairs the decoded answer with its raw JSON.
+    # An `AppOrPod` pairs the decoded answer with its raw JSON.
     return build_states(AppOrPod(decode_answer(app, AppAnswer, "Marathon"), app) for app in apps)
 
 

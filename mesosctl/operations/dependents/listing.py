@@ -1,9 +1,11 @@
 """Fetches the list of Marathon's apps, pods and jobs, for the checks before and after an operation.
 
-The requests are made over SSH by a host that runs Marathon, with the password that this host has. So they also work
-while passwords and CAs are being replaced, and if the machine that runs mesosctl has lost its copies of them. Fetching
-takes one round trip, on the connection that was opened to gather the host's "facts" (what it reports about itself). A
-`Run` holds such connections.
+mesosctl logs in to a Marathon host over SSH, and makes the HTTP requests from there with the password that is stored on
+that host. This works even while passwords and CAs are being replaced, or if the operator's machine has lost its copy of
+the credentials.
+
+Fetching takes one round trip, because it reuses an open SSH connection. A `Run` holds these connections. They were
+opened to gather the "facts", which are what each host reports about itself.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ _TIMEOUT = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Listing:
-    """Marathon's apps, pods and jobs, as raw JSON. An operation that changes nothing hardly reads them."""
+    """Marathon's apps, pods and jobs. They are kept as raw JSON, because most operations need not decode them."""
 
     apps: Sequence[Json] = ()
     pods: Sequence[Json] = ()
@@ -52,12 +54,16 @@ def has_run(context: ClusterReader) -> bool:
 
 
 def may_run(facts: Facts, name: str) -> bool:
-    """Whether the service may be running. Only systemd tells for sure; elsewhere it counts if it was ever started."""
+    """Whether the service `name` may be running on the host.
+
+    Only systemd reports reliably what is running. On a host without systemd, the answer is True if the service was ever
+    started.
+    """
     return name in (facts.running if facts.init == "systemd" else facts.started)
 
 
 def select_marathon_hosts(context: ClusterReader, *, without: Collection[str]) -> list[Host]:
-    """Return the reachable Marathon hosts that are not in `without`, first those on which Marathon was running."""
+    """Return the reachable Marathon hosts, except those in `without`. Hosts with a running Marathon come first."""
     excluded = {*without, *context.unreachable}
     hosts = [host for host in context.cluster.with_role(Role.MARATHON) if host.name not in excluded]
 
@@ -68,7 +74,7 @@ def select_marathon_hosts(context: ClusterReader, *, without: Collection[str]) -
 
 
 def fetch_from_running(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
-    """Like `fetch_listing`, but ask only the Marathons that the gathered facts do not show to be stopped."""
+    """Fetch the listing like `fetch_listing`, but skip the hosts whose facts show that Marathon is stopped."""
     facts = context.facts
     hosts = select_marathon_hosts(context, without=without) if has_run(context) else []
     candidates = [host for host in hosts if host.name not in facts or may_run(facts[host.name], MARATHON)]
@@ -76,7 +82,10 @@ def fetch_from_running(context: ClusterReader, *, without: Collection[str], with
 
 
 def fetch_listing(context: ClusterReader, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
-    """Ask the Marathons on these hosts in turn, and return the first listing. Return None if none has a leader."""
+    """Ask the Marathons on these hosts in turn, and return the first listing.
+
+    Return None if none of them gives a listing, for example because no leader is elected.
+    """
     if not hosts:
         return None
     with context.on(*hosts).open_run() as run:
@@ -97,9 +106,10 @@ def fetch_in_run(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) ->
 
 
 def _build_program(cluster: Cluster, host: Host, *, with_jobs: bool) -> str:
-    """Return the shell program that requests the listing on a Marathon host, and prints it with `tell KEY VALUE`.
+    """Return the shell program that requests the listing on a Marathon host.
 
-    Apps and pods are requested at the same time, but printed in turn, because long lines would get mixed up.
+    The program prints each response with the shell function `tell KEY VALUE`. Apps and pods are requested at the same
+    time, but printed one after the other, because long lines would get mixed up.
     """
 
     def get(path: str) -> str:
@@ -116,6 +126,6 @@ def _parse_listing(answer: PrintedValues) -> Listing | None:
     apps, pods = unpack_ok_response(answer.first("apps")), unpack_ok_response(answer.first("pods"))
     if not (isinstance(apps, dict) and isinstance(apps.get("apps"), list) and isinstance(pods, list)):
         return None
-    # The Marathon of earlier releases has no jobs.
+    # The jobs may be missing, because the Marathon of older mesosctl releases does not support them.
     jobs = unpack_ok_response(answer.first("jobs"))
     return Listing(apps=apps["apps"], pods=pods, jobs=jobs if isinstance(jobs, list) else ())

@@ -1,7 +1,8 @@
 """Checks that an operation harms no app or job without the operator's knowledge.
 
-The runner (`operations/runner.py`) makes one `Dependents` for each operation that it performs. It calls `check` on the
-plan, `note_working` right before the first change, and `await_working` after the last one.
+Each operation on a cluster gets one `Dependents` object. The runner (`operations/runner.py`) calls its `check` while
+planning, `note_working` right before the first change, and `await_working` after the last change. The checks themselves
+are in the modules `before` and `after`.
 """
 
 from __future__ import annotations
@@ -25,13 +26,16 @@ class Dependents:
 
     context: ClusterReader
     impact: Impact
-    """What the operation declares about its own effect on apps."""
+    """The operation's own description of its effect on apps.
+
+    Its `is_watched` is False if the apps cannot be checked afterwards, for example because Marathon will be stopped.
+    """
     lost: Collection[str]
-    """The hosts that must not be contacted."""
+    """The names of the hosts that the operator has given up as lost. They must not be contacted."""
     losses: list[str] = field(default_factory=list, init=False)
-    """A line of the plan for each thing that apps or jobs will lose. `check` fills it."""
+    """A line for each thing that apps or jobs will lose, to be shown with the plan. `check` fills this list."""
     _listing: Listing | None = field(default=None, init=False)
-    """Marathon's apps before the first change, or None if it has not been asked or did not answer."""
+    """Marathon's apps before the first change, or None if Marathon has not been asked or did not answer."""
     _is_asked: bool = field(default=False, init=False)
     _named: set[str] = field(default_factory=set, init=False)
     """The ids of the apps, pods and jobs that `losses` lists. They need not work afterwards."""
@@ -45,7 +49,8 @@ class Dependents:
         if not withdrawn:
             return
 
-        # Without a certain withdrawal, nothing may be lost at all. Then jobs are skipped, and silence needs no warning.
+        # A withdrawal is something that the operation takes away from apps. If no withdrawal is certain, nothing may be
+        # lost at all. In that case, do not fetch the jobs, and do not warn if Marathon does not answer.
         is_certain = any(withdrawal.is_certain for withdrawal in withdrawn)
         self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
@@ -62,8 +67,8 @@ class Dependents:
     def note_working(self, *, afresh: bool) -> AppWatch | None:
         """Record which apps work, right before the first change. Pass `afresh` if time has passed since `check`.
 
-        Return a wrapper for restarts that kill tasks: it makes the restart, and then waits for the apps to recover.
-        Return None if the operation's apps are not watched, or there are no apps.
+        Return a function for restarts that kill tasks. That function makes the restart, and then waits for the apps to
+        recover. Return None if the apps cannot be checked afterwards, or if there are no apps.
         """
         if not self.impact.is_watched:
             return None
@@ -81,8 +86,8 @@ class Dependents:
     def await_working(self, edited_cluster: Cluster | None) -> None:
         """Wait until the apps that worked before the operation work again.
 
-        Raises MesosctlError if one does not, unless the plan has listed it. `edited_cluster` is the cluster that the
-        inventory declares now, if the operation has rewritten the inventory.
+        Raises MesosctlError if an app does not recover, unless the plan has warned about that app. If the operation has
+        rewritten the inventory, `edited_cluster` is the cluster that the new inventory declares.
         """
         context, earlier = self.context, self._listing
         if not self.impact.is_watched:
@@ -101,7 +106,10 @@ class Dependents:
         after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
 
     def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
-        """Call `restart`, which restarts Docker on the host, and wait for the apps. Return None unless that fails."""
+        """Call `restart`, which restarts Docker on the host, and wait for the apps to recover.
+
+        Return the failure, or None on success.
+        """
         from mesosctl.operations.dependents import docker_tasks  # imports Marathon's model
 
         if self._listing is None and not run.facts[host.name].mesos.tasks:

@@ -1,8 +1,10 @@
 """Tells whether an app, a pod or a job uses the cluster's DNS names or its ingress (the load balancer).
 
-`before.py` needs this to warn of an operation that turns off or restricts one of them. The definition is parsed with
-our model of Marathon, which cannot read every definition that another Marathon accepts. If a whole service is turned
-off, an unreadable definition counts as one of its users, so that the operator decides.
+mesosctl uses the answers to warn before an operation turns off or restricts one of these two services.
+
+The definition is parsed with mesosctl's own model of Marathon. That model cannot read every definition that another
+implementation of Marathon accepts. If a service is about to be turned off, an unreadable definition is assumed to use
+the service, so that the operator gets to decide.
 """
 
 from __future__ import annotations
@@ -21,23 +23,26 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 
 class Uses:
-    """Answers what one definition uses: that of an app or a pod, or the `run` section of a job."""
+    """Tells which services a definition uses. The definition is an app, a pod, or the `run` section of a job."""
 
     def __init__(self, id: str, definition: Json) -> None:
         self._spec = _parse_definition(id, definition)
 
     def needs_names(self) -> bool:
-        """Whether it has a VIP or refers to one of the cluster's DNS names."""
+        """Whether the definition has a VIP or refers to one of the cluster's DNS names."""
         return self._spec is None or uses_names(self._spec)
 
     def has_ingress_labels(self) -> bool:
-        """Whether its labels ask the ingress for a route. Labels that only opt out of the ingress do not count."""
+        """Whether the app's labels ask the ingress for a route. Labels that only opt out do not count."""
         if self._spec is None:
             return True
         return isinstance(self._spec, App) and has_labels(self._spec) and bool(self._list_routes())
 
     def has_host_name_in(self, domains: Collection[str]) -> bool:
-        """Whether one of its host names on the ingress is among `domains`, which may have wildcards."""
+        """Whether the app asks the ingress for a host name that matches one of the `domains`.
+
+        A domain may have a wildcard, as in `*.example.com`.
+        """
         if self._spec is None:
             return True
         for route in self._list_routes():
@@ -50,8 +55,9 @@ class Uses:
     def would_lose_url(self, settings: Ingress, served: Iterable[AppUrl]) -> bool:
         """Whether an ingress with these settings would stop serving one of the URLs in `served`.
 
-        The answer is False for an unreadable definition. Every `bootstrap` asks this question, and would otherwise
-        always be refused. The check after the operation still covers such an app.
+        The answer is False for an unreadable definition. Every `mesosctl bootstrap` calls this method, so True would
+        make every bootstrap fail its safety checks. If such an app does lose a URL, the check after the operation
+        notices.
         """
         ingress = IngressFacts(public_groups=frozenset(settings.groups), service_ports=tuple(settings.ranges))
         routes = {route.index: route for route in self._list_routes()}
@@ -63,7 +69,7 @@ class Uses:
         return False
 
     def _list_routes(self) -> tuple[IngressRoute, ...]:
-        """Return the routes that an app asks of the ingress, including those that are refused for a wrong label."""
+        """Return the routes that an app requests from the ingress, including routes with an invalid label."""
         if not isinstance(self._spec, App):
             return ()
         exposed = compute_exposure(self._spec)

@@ -13,10 +13,10 @@ from mesosctl.model import Host
 from mesosctl.transport import TransportError
 
 OnLine = Callable[[str, str], None]
-"""Called with a host and a line of output as it arrives, from that host's thread."""
+"""A callback that gets a host's name and each line of output as it arrives. It runs in that host's thread."""
 
 EXIT_STATUS = "exit-status"
-"""The code of a host's failure in the report, if the command exited with a status other than 0."""
+"""The failure code in the report for a host whose command exited with a status other than 0."""
 
 
 @dataclass(slots=True, kw_only=True)
@@ -31,11 +31,11 @@ class ExecResult:
 
 
 def execute(run: Run, command: str, on_line: OnLine) -> dict[str, ExecResult]:
-    """Run a shell command on all hosts of the run in parallel, and return each host's result by name.
+    """Run a shell command on all selected hosts in parallel, and return each host's result by name.
 
-    Standard output and standard error are merged. A host whose command exits with a status other than 0 counts as
-    failed in the run's report. The audit log records the run. The function also returns after Ctrl-C, and marks the
-    report as interrupted.
+    `run` holds the hosts, their SSH connections and the report. Standard output and standard error are merged. If the
+    command exits with a status other than 0, the report lists the host as failed. The start and the end are written to
+    the audit log. After Ctrl-C, the function marks the report as interrupted and returns the results so far.
     """
     results = {host.name: ExecResult(host=host.name) for host in run.hosts}
     error: BaseException | None = None

@@ -1,13 +1,14 @@
 """The operation behind `mesosctl remove`, which takes a host out of the cluster for good.
 
-It moves the host's persistent volumes and tasks to other agents, and takes its ZooKeeper server out of the ensemble. It
-then undoes everything that mesosctl has set up on the host, but keeps the volumes that cannot move. Finally it deletes
-the host from the inventory, and reconfigures the other hosts. Each step can be repeated, so running the command again
-continues after an interruption. While a removal is unfinished, an empty file on this machine, the "departure marker",
-remembers the host's name.
+The operation moves the host's persistent volumes and tasks to other agents, and takes the host's ZooKeeper server out
+of the ensemble. It then undoes everything that mesosctl has set up on the host, but keeps the volumes that cannot move.
+Finally it deletes the host from the inventory, and reconfigures the other hosts.
 
-With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `replace` uses
-the functions of this module too.
+Each step can be repeated, so after an interruption the operator runs the same command again. While a removal is
+unfinished, an empty file on the operator's machine remembers the host's name. This file is the "departure marker".
+
+With `--force` the host counts as lost: it is never contacted, and its tasks and volumes are given up. `mesosctl
+replace` uses the functions of this module too.
 """
 
 from __future__ import annotations
@@ -67,13 +68,13 @@ class Departure(Update):
     zookeeper_members: Sequence[str]
     """The names of the ZooKeeper servers that stay."""
     moves: Moves | None = None
-    """How the host's tasks will move to other agents. None if it has no agent that a master knows."""
+    """How the host's tasks will move to other agents. None if the host has no agent that is known to a master."""
     holdings: Sequence[Holdings] = ()
     """The tasks and volumes on the host's agent. Empty if the host is not contacted."""
     volumes: VolumePlan = field(default_factory=VolumePlan)
     """Which of the host's persistent volumes will move, and which will be lost."""
     moves_volumes: bool = False
-    """False if all volumes are given up: the host is lost, or the operator wants them deleted."""
+    """False if all volumes are given up, because the host is lost or the operator wants the volumes deleted."""
 
     @property
     def kept(self) -> list[KeptVolume]:
@@ -82,7 +83,7 @@ class Departure(Update):
 
     @property
     def unplanned_tasks(self) -> list[Task]:
-        """Tasks on the host that the moves do not cover, because no master or Marathon knows them."""
+        """The tasks on the host that `moves` does not cover, because no master or Marathon knows these tasks."""
         apps = {move.app for move in self.moves.moves} if self.moves else set()
         frameworks = self.moves.others if self.moves else ()
         tasks = (task for agent in self.holdings for task in agent.tasks)
@@ -90,9 +91,10 @@ class Departure(Update):
 
     @property
     def interrupted(self) -> set[str]:
-        """The apps and pods that lose instances without a replacement.
+        """The ids of the apps and pods that lose instances without a replacement.
 
-        Apps that move together with their volumes are not among them, so they must work again afterwards.
+        An app that moves together with its volumes is left out. mesosctl therefore checks afterwards that such an app
+        works again.
         """
         killed = self.moves.killed if self.moves else set()
         unplanned = {task.app for task in self.unplanned_tasks}
@@ -110,7 +112,7 @@ class Remove(Operation[Departure, Outcome]):
     meter: Meter = show_no_progress
     """Reports the progress of copying a volume."""
     inventory: bytes | None = None
-    """The text of the inventory with the host, if the file no longer lists it."""
+    """The text of the inventory as it was with the host. Set only if the file no longer lists the host."""
     action = "remove"
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
@@ -146,7 +148,7 @@ class FinishDeparture(Operation[Update, Outcome]):
     name: str
     """The name of the host that has left."""
     may_shrink = True
-    """Allow an inventory in which only a single server is left."""
+    """Accept an inventory in which all hosts but a single server have been deleted."""
 
     def plan(self, context: ClusterReader) -> Update:
         plan = plan_steps(context, workflow.steps_for(context.limit), "Make these changes?")
@@ -175,10 +177,11 @@ def plan_departure(
     inventory: bytes | None = None,
     successor: str = "",
 ) -> Departure:
-    """Return the plan for a host to leave the cluster. Raises RefusedError if it cannot leave.
+    """Return the plan for a host to leave the cluster. Raises RefusedError if the host cannot leave.
 
-    `force` means that the host is lost. `inventory` is the text that the inventory file will have when the host leaves,
-    if that is not its present text. `successor` is the name of a host that will have joined by then.
+    `force` means that the host is lost. The last two arguments are for `mesosctl replace`, which adds a new host first.
+    `successor` is the name of the new host. `inventory` is the text that the inventory file will have once the new host
+    is added. By default, the file's present text is used.
     """
     path = context.cluster.path
     text = edit.without_host(path, host.name, inventory)
@@ -197,7 +200,8 @@ def plan_departure(
 
     # Make a dry run of the cleanup of the leaving host, and plan the move of its tasks.
     if not force:
-        # Skip the safety check of ZooKeeper's members, because the host will have left the ensemble by then.
+        # A safety check would refuse to clean up a member of the ZooKeeper ensemble. Skip that check, because the host
+        # will have left the ensemble before the real cleanup.
         leaving_context = context.on(host).accepting("zookeeper-members")
         steps = reset.build_steps(leaving_context.limit, data=True, keep_access=frozenset())
         report = leaving_context.dry_run_steps(steps, revert=True)
@@ -208,7 +212,7 @@ def plan_departure(
         if host.has(Role.AGENT):
             plan = _add_agent_to_plan(plan, leaving_context, successor)
 
-    # Decide what happens to its persistent volumes.
+    # Decide what happens to the host's persistent volumes.
     if force or delete_volumes:
         plan = replace(plan, volumes=volume_moves.plan_giving_up(context, host))
     elif host.has(Role.AGENT):
@@ -227,7 +231,7 @@ def plan_departure(
 def dry_run_inventory(context: ClusterReader) -> Report:
     """Return a report of what applying the inventory would change.
 
-    A host that does not answer is no error here. The real run deals with it.
+    A host that does not answer causes no error here. That failure is handled when the inventory is really applied.
     """
     report = context.dry_run_steps(workflow.steps_for(context.limit), diff=True)
     if report.interrupted:
@@ -236,10 +240,10 @@ def dry_run_inventory(context: ClusterReader) -> Report:
 
 
 def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> ImplicitUpgrade | None:
-    """Return the change of version that applying the inventory would cause, or None if there is none.
+    """Return the change of software version that applying the inventory would cause, or None if there is none.
 
-    Such a change is announced instead of refused. A refusal would send the operator to `mesosctl upgrade`, which may
-    itself be refused until a lost server has been replaced.
+    The plan announces such a change, but does not refuse it. A refusal would tell the operator to run `mesosctl
+    upgrade` first, and that command may itself be refused until a lost server has been replaced.
     """
     if not implicit.is_possible(context):
         return None
@@ -247,7 +251,7 @@ def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> Imp
 
 
 def _add_agent_to_plan(plan: Departure, context: ClusterReader, successor: str) -> Departure:
-    """Return the plan with the tasks and volumes that the leaving agent holds, and with the moves of those tasks.
+    """Return a copy of the plan that lists the leaving agent's tasks and volumes, and how the tasks will move.
 
     The plan gets no moves if no master knows the agent, or if no master answers and the agent has no tasks.
     """
@@ -293,7 +297,8 @@ def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
     try:
         volume_moves.give_up_volumes(context, host, agent_hostnames)
         has_given_up = True
-    # The only Marathon may have run on the lost host. Try again when the other hosts have been reconfigured.
+    # The only Marathon may have run on the lost host. Giving up the volumes is tried again below, after the other hosts
+    # have been reconfigured.
     except MesosctlError:
         has_given_up = False
 
@@ -307,7 +312,8 @@ def abandon_lost_host(context: ClusterWriter, plan: Departure) -> None:
 def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter: Meter) -> None:
     """Move the agent's volumes and tasks to other agents, and give up the volumes that remain.
 
-    The volumes move before the tasks are drained, so that an app whose move fails can start again where it was.
+    The volumes move before the agent is drained. If a volume cannot be moved, its app can then still start again on
+    this agent.
     """
     host = plan.host
     can_move = plan.moves_volumes and plan.volumes.is_known
@@ -336,7 +342,8 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
 def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
     """Tell Marathon that the host's volumes are gone. If that fails, only warn.
 
-    It must be possible to remove a host while Marathon is down. `names` are the host names of its agent.
+    A warning is enough, because it must be possible to remove a host while Marathon is down. `agent_hostnames` are the
+    names by which Marathon may know the host.
     """
     try:
         volume_moves.give_up_volumes(context, host, names)
@@ -358,9 +365,9 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
 
 
 def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
-    """Undo everything that mesosctl has set up on the host, and delete its data except the `kept` volumes.
+    """Undo everything that mesosctl has set up on the host, and delete the host's data except the `kept` volumes.
 
-    The operator's SSH key stays if nobody could log in without it.
+    The operator's SSH key stays on the host if removing it would leave nobody able to log in.
     """
     hosts_needing_key = find_locked_out_hosts(context)
     steps = reset.build_steps(context.limit, data=True, keep_access=hosts_needing_key)
@@ -394,7 +401,7 @@ def mark_gone(context: ClusterWriter, host: Host) -> None:
 def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
     """Tell the masters that a lost host's agent is gone.
 
-    They then refuse that agent if it returns, and the frameworks replace its tasks.
+    The masters will refuse that agent if it returns, and the frameworks will replace its tasks.
     """
     if not host.has(Role.AGENT):
         return
@@ -406,7 +413,11 @@ def mark_agent_gone(context: ClusterWriter, host: Host) -> None:
 
 
 def cancel_drain(context: ClusterReader, host: Host) -> None:
-    """Cancel an unfinished drain of the agent, for example because it was lost, and scale the apps back."""
+    """Cancel an unfinished drain of the host's agent.
+
+    A drain adds instances to apps while it moves their tasks, so these apps are scaled back down. A drain can be left
+    unfinished when the agent is lost, for example.
+    """
     if not host.has(Role.AGENT):
         return
     with open_drain(context, host) as drain:
@@ -422,8 +433,8 @@ def get_departure_marker(cluster: Cluster, name: str) -> Path:
 def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> ClusterWriter:
     """Write a new inventory, and return the context for it.
 
-    The departure marker of the `leaving` host is created first. It lets the same command resume after an interruption,
-    although the inventory may then no longer list that host.
+    The departure marker of the `leaving` host is created first. If the command is interrupted and run again, the marker
+    shows that the removal is unfinished, even if the inventory no longer lists the host.
     """
     with lock_state_folder(ClusterState(context.cluster.state_dir)):
         get_departure_marker(context.cluster, leaving).touch(mode=0o600)
@@ -431,7 +442,7 @@ def write_inventory(context: ClusterWriter, leaving: str, text: bytes) -> Cluste
 
 
 def has_left_inventory(cluster: Cluster, name: str) -> bool:
-    """Whether an operation has deleted this host from the inventory, but stopped before it reconfigured the others."""
+    """Whether an operation has deleted this host from the inventory, but has not yet reconfigured the other hosts."""
     return not cluster.has_host(name) and get_departure_marker(cluster, name).exists()
 
 
@@ -444,7 +455,10 @@ def require_host(cluster: Cluster, name: str) -> Host:
 
 
 def require_ip_address(host: Host) -> str:
-    """Return the IP address by which the other hosts know a host. Raises UsageError if no host can resolve its name."""
+    """Return the IP address by which the other hosts know `host`.
+
+    Raises UsageError if the inventory lists the host by a name that none of the hosts can resolve.
+    """
     if not is_address(host.ip):
         # `entry` is the name or address under which the inventory lists the host.
         fix = f"give it its `address` in {'host_settings' if host.name == host.entry else 'the inventory'} first"

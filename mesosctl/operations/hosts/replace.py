@@ -37,7 +37,7 @@ class Succession(Plan):
     host_keys: Sequence[HostKeyScan]
     """The SSH host keys of the new host that are not trusted yet."""
     inventory: bytes
-    """The text of the inventory with the new host. It still lists the old one, unless that is lost."""
+    """The text of the inventory with the new host. The old host is still listed, unless it is lost."""
     departure: remove.Departure
     """The plan for the old host to leave."""
 
@@ -48,9 +48,9 @@ class Replace(Operation[Succession, Outcome]):
     action = "replace"
 
     def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
-        """`removal` describes the old host, and `new` is the new host as one would list it in the inventory.
+        """`removal` describes the old host. `new` is the new host as the operator typed it, such as `NAME=ADDRESS`.
 
-        Raises UsageError if `new` cannot be used, for example because the inventory has it already.
+        Raises UsageError if `new` cannot be used, for example because the inventory already lists that host.
         """
         self._removal = removal
         self._new = _parse_new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
@@ -75,7 +75,7 @@ class Replace(Operation[Succession, Outcome]):
         # The new host can be contacted now only if its SSH host key is trusted already.
         host_keys = _scan_unknown_keys(joined.cluster, new)
         if not host_keys:
-            # Gather the new host's facts, and complete its addresses from them.
+            # Ask the new host for its facts (what it reports about itself), and take its missing addresses from them.
             joined.survey_hosts([new, *self._select_resolving_servers(joined)])
             joined = joined.with_resolved_cluster()
         joining_dry_run = remove.dry_run_inventory(joined)
@@ -111,8 +111,8 @@ class Replace(Operation[Succession, Outcome]):
         # From now on, trust the new host's SSH host keys.
         store(joined.cluster, plan.host_keys)
 
-        # A host can be contacted only once its key is trusted. So if the key was unknown, the safety checks have not
-        # seen the new host yet, and are made now.
+        # A host can be contacted only once its key is trusted. If the key was unknown during planning, the safety
+        # checks could not cover the new host, so they are made now.
         joined.lock_hosts([plan.new], self._select_resolving_servers(joined))
         joined = joined.with_resolved_cluster()
         if plan.host_keys:
@@ -125,7 +125,8 @@ class Replace(Operation[Succession, Outcome]):
         joined = remove.write_inventory(context, old.name, plan.inventory)
         raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.RETRY_ADVICE)
 
-        # Plan the departure again, now that the new host has joined. It must not lose more than the operator confirmed.
+        # Plan the departure again, now that the new host has joined. The new plan must not lose more tasks or volumes
+        # than the plan that the operator has confirmed.
         departure = self._plan_departure(joined, plan.new)
         fix = f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
@@ -139,9 +140,10 @@ class Replace(Operation[Succession, Outcome]):
         return Outcome()
 
     def _select_resolving_servers(self, joined: ClusterReader) -> list[Host]:
-        """Return the servers whose facts must be gathered again, so that they look up the new host's name.
+        """Return the servers that must be asked for their facts again, so that they resolve the new host's name.
 
-        There are none if the new host was given by its IP address.
+        A server is a host that runs ZooKeeper, a master or Marathon. The list is empty if the new host was given by its
+        IP address.
         """
         if is_address(self._new.address):
             return []
@@ -155,7 +157,7 @@ class Replace(Operation[Succession, Outcome]):
         )
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
-        """Return the text of the inventory with the new host. A lost old host is moved to `lost_hosts`."""
+        """Return the text of the inventory with the new host. If the old host is lost, it is moved to `lost_hosts`."""
         old, force = self._removal.host, self._removal.force
         text = self._removal.inventory or edit.read(cluster.path)
 
@@ -173,19 +175,21 @@ class Replace(Operation[Succession, Outcome]):
                 port=None if new.port == default_ssh.port else new.port,
             )
         elif force:
-            # The operator or an interrupted run has added the new host already, so only the old one must be deleted.
+            # The operator or an interrupted run has added the new host already. It only remains to delete the old host.
             text = edit.without_host(cluster.path, old.name, text)
 
         return edit.with_lost_host(cluster.path, text, remove.require_ip_address(old)) if force else text
 
 
 def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> GivenHost:
-    """Parse the new host as it was given on the command line. Raises UsageError if it cannot be added.
+    """Parse the new host as it was given on the command line. Raises UsageError if the host cannot be added.
 
-    Its name and address must not be in the inventory yet, unless it was put there for this replacement: by an
-    interrupted run, or by the operator. `was_swapped` means that the inventory file no longer lists the `old` host.
+    The new host's name and address must not be in the inventory yet. The exception is a host that was added for this
+    very replacement, by an interrupted run or by the operator. `was_swapped` means that the inventory file no longer
+    lists the `old` host.
     """
-    # An inventory either lists its hosts' addresses by role (`has_lists`), or gives each host a name and settings.
+    # An inventory has one of two forms. It lists the hosts' addresses by role (`has_lists`), or it gives each host a
+    # name and settings.
     [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_lists)
     has_custom_login = (target.user, target.port) != (Ssh().user, Ssh().port)
     if has_custom_login and not cluster.origins.has_lists:
@@ -230,9 +234,10 @@ def _scan_unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
 
 
 def _make_changed_key_error(cluster: Cluster, result: HostKeyScan) -> MesosctlError:
-    """Return the error for a new host whose SSH host key differs from the known one.
+    """Return the error for a new host whose SSH host key differs from the known key.
 
-    It does not suggest `hosts trust --replace`, which would not help because the inventory does not have the host yet.
+    The error does not suggest `hosts trust --replace`. That command works only for hosts that are in the inventory
+    already.
     """
     assert result.key
     what = f"its SSH host key has changed, or is revoked: it presents {result.key.fingerprint}"

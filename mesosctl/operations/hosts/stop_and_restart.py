@@ -23,7 +23,7 @@ class StopPlan(Plan):
     outages: Sequence[str]
     """A sentence for each thing that stops working at once."""
     deadlines: Sequence[str]
-    """A sentence for each time limit after which tasks are killed if the services are still stopped."""
+    """A sentence for each time limit. If the services stay stopped for longer than a limit, tasks are killed."""
 
 
 class StopCluster(Operation[StopPlan, Outcome]):
@@ -51,7 +51,7 @@ class StopCluster(Operation[StopPlan, Outcome]):
 
 
 def make_restart_operation(component: Component, selected: Sequence[Host]) -> StepsOperation:
-    """Return the operation that restarts a service. Raises UsageError if none of the hosts runs it."""
+    """Return the operation that restarts a service. Raises UsageError if no selected host runs the service."""
     hosts = [host.name for host in selected if host.has(component.role)]
     if not hosts:
         raise UsageError(f"no selected host runs {component.service}")

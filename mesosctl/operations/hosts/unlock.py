@@ -43,8 +43,8 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     """
 
     action = "unlock"
-    # Work even if this machine lacks the cluster's current certificates and passwords (its "vault"), and skip the
-    # safety checks for that. The machine that left the locks may have been the only one with them.
+    # The machine that left the locks may have been the only one with the cluster's current certificates and passwords
+    # (the "vault"). So unlocking must work without the vault, and skips the two safety checks that require it.
     works_without_vault = True
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
@@ -55,8 +55,11 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     def plan(self, context: ClusterReader) -> UnlockPlan:
         """Read the locks of the selected hosts.
 
-        Raises RefusedError if a run that holds one is still alive on this machine, or has a program running on a host.
+        Raises RefusedError if the holder of a lock is still alive on this machine, or still has a program running on a
+        host.
         """
+        # This `run` is not the holder. It is our own set of SSH connections, and `run.alive` lists the hosts that have
+        # not failed.
         with context.open_run() as run:
             # If the host is locked, this script reports the holder under the key `held_by`.
             answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
@@ -92,10 +95,10 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
 
 
 def _release_locks(run: Run, holders: Mapping[str, Holder]) -> None:
-    """Release the locks of these holders.
+    """Release each host's lock, if it still belongs to the holder that the plan has shown.
 
-    A lock stays if another run has taken it since the plan. It also stays if its holder has started a program since,
-    and that host then counts as failed.
+    A lock stays if another run has taken it since the plan was made. A lock also stays if its holder has started a
+    program in the meantime. In that second case, the host is reported as failed.
     """
     answers = probe.ask(run, "unlock", lambda host: build_unlock_script(holders[host.name].run))
     for host in run.alive:

@@ -17,7 +17,7 @@ from mesosctl.tasks.mesos.patience import FOREVER_SECONDS
 from mesosctl.tasks.status import majority
 
 USUAL_RECOVERY_SECONDS = 15 * 60.0
-"""How long the executors of Apache Mesos and of releases before 0.6 wait for their agent."""
+"""How long the executors of Apache Mesos, and of mesosctl before 0.6, wait for their agent by default."""
 USUAL_FAILOVER_SECONDS = 7 * 24 * 3600.0
 """The `failover_timeout` that is assumed for a Marathon whose flags give none."""
 
@@ -62,7 +62,7 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
     if agents and "disable_checkpoint" in cluster.marathon.flags:
         yield "Marathon's tasks will end with their agents, because marathon.flags has disable_checkpoint."
 
-    # For each timeout, the host of each task that has it. So a host appears once for each of its tasks.
+    # Group the tasks by their timeout. Each task is represented by its host's name, so a name can appear several times.
     hosts_by_timeout: dict[float, list[str]] = defaultdict(list)
     for name in agents:
         mesos = facts[name].mesos
@@ -80,8 +80,9 @@ def _describe_agent_deadlines(cluster: Cluster, stopping: Sequence[Host], facts:
 def _estimate_recovery_timeout(facts: Facts) -> float:
     """Return the recovery timeout, in seconds, of a task for which the agent has recorded none.
 
-    Such a task was started by Apache Mesos or by an earlier release. The practically endless timeout
-    (`FOREVER_SECONDS`) was introduced later. So the task cannot have it, even if the agent's flag has it now.
+    The estimate is the agent's present `recovery_timeout` flag, unless that flag is missing or practically endless
+    (`FOREVER_SECONDS`). A task without a record was started by Apache Mesos or by an older mesosctl release, before the
+    endless timeout was introduced.
     """
     flag = facts.mesos.agent.flags.get("recovery_timeout", "") if facts.mesos.agent else ""
     seconds = parse_duration_seconds(flag)
@@ -116,13 +117,13 @@ def _parse_failover_timeout(flag: str) -> float:
 
 
 def _can_schedule(cluster: Cluster, stopping: Sequence[Host]) -> bool:
-    """Whether tasks can still be started: a master can lead, and a Marathon stays if the cluster has any."""
+    """Whether tasks can still be started: a master can lead, and a Marathon keeps running if the cluster has any."""
     has_marathon = _count_remaining(cluster, stopping, Role.MARATHON) or not cluster.with_role(Role.MARATHON)
     return bool(has_marathon) and _has_master(cluster, stopping)
 
 
 def _has_master(cluster: Cluster, stopping: Sequence[Host]) -> bool:
-    """Whether a master can still lead: one stays, and so does a majority of the ZooKeeper servers."""
+    """Whether a master can still lead: at least one master and a majority of the ZooKeeper servers keep running."""
     servers = len(cluster.with_role(Role.ZOOKEEPER))
     has_quorum = not servers or _count_remaining(cluster, stopping, Role.ZOOKEEPER) >= majority(servers)
     return has_quorum and _count_remaining(cluster, stopping, Role.MASTER) > 0
