@@ -74,11 +74,11 @@ def select_working_apps(
 
     named = {*named, *(app for problem in accepted for app in problem.apps)}
     apps = [app for app in _decode_states(before).values() if _is_working(app) and app.id not in named]
-    doomed = _find_agents_losing_tasks(context, lost)
-    return {app.id: app for app in apps if doomed.isdisjoint(instance.host for instance in app.placed)}
+    hosts_losing_tasks = _find_agents_losing_tasks(context, lost)
+    return {app.id: app for app in apps if hosts_losing_tasks.isdisjoint(instance.host for instance in app.placed)}
 
 
-def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> set[str]:
+def _find_agents_losing_tasks(context: ClusterReader, lost_hosts: Collection[str]) -> set[str]:
     """Return the host names of agents whose tasks will be stopped, or are gone without Marathon having noticed yet."""
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
@@ -88,7 +88,9 @@ def _find_agents_losing_tasks(context: ClusterReader, lost: Collection[str]) -> 
         names = {agent.flags.get("hostname", "") for agent in configured if agent}
         return names.union(*(host.aliases for host in hosts))
 
-    unreachable = [host for host in context.cluster.hosts if host.name in lost or host.name in context.unreachable]
+    unreachable = [
+        host for host in context.cluster.hosts if host.name in lost_hosts or host.name in context.unreachable
+    ]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
     # If a refusal lists apps, the operator has accepted harm to only those apps. The other apps on its hosts must still
     # work afterwards.

@@ -21,7 +21,7 @@ from mesosctl.support.text import list_some
 
 
 def restart_and_wait(
-    marathons: Sequence[Host], run: Run, host: Host, restart: Callable[[], None]
+    marathon_hosts: Sequence[Host], run: Run, host: Host, restart: Callable[[], None]
 ) -> HostFailure | None:
     """Call `restart`, and wait until the host's Docker apps have as many ready instances as before.
 
@@ -32,7 +32,7 @@ def restart_and_wait(
     Docker is not restarted, and a failure is returned too.
     """
     listed = wait_until(
-        lambda: listing.fetch_in_run(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
+        lambda: listing.fetch_in_run(run, marathon_hosts), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
     )
     if not listed:
         return _make_failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
@@ -55,7 +55,7 @@ def restart_and_wait(
     recovering = _find_recovering_apps(before, before, killed_tasks)
 
     def have_recovered() -> bool:
-        if current := listing.fetch_in_run(run, marathons):
+        if current := listing.fetch_in_run(run, marathon_hosts):
             recovering[:] = _find_recovering_apps(before, _decode_docker_apps(current), killed_tasks)
         return not recovering
 

@@ -45,20 +45,20 @@ class Dependents:
 
         Raises RefusedError for a loss that is not the purpose of the operation, unless the operator has accepted it.
         """
-        withdrawn = before.find_withdrawals(self.context, self.impact)
-        if not withdrawn:
+        withdrawals = before.find_withdrawals(self.context, self.impact)
+        if not withdrawals:
             return
 
         # A withdrawal is something that the operation takes away from apps. If no withdrawal is certain, nothing may be
         # lost at all. In that case, do not fetch the jobs, and do not warn if Marathon does not answer.
-        is_certain = any(withdrawal.is_certain for withdrawal in withdrawn)
+        is_certain = any(withdrawal.is_certain for withdrawal in withdrawals)
         self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
             if is_certain and listing.has_run(self.context):
                 self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
             return
 
-        losses = before.find_losses(withdrawn, self._listing)
+        losses = before.find_losses(withdrawals, self._listing)
         unannounced = (loss.to_refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
         self._named = {dependent.id for loss in losses for dependent in loss.dependents}

@@ -339,14 +339,14 @@ def _empty_agent(context: ClusterWriter, plan: Departure, timeout: float, meter:
         give_up_or_warn(context, host, agent_hostnames)
 
 
-def give_up_or_warn(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
+def give_up_or_warn(context: ClusterWriter, host: Host, agent_hostnames: Collection[str]) -> None:
     """Tell Marathon that the host's volumes are gone. If that fails, only warn.
 
     A warning is enough, because it must be possible to remove a host while Marathon is down. `agent_hostnames` are the
     names by which Marathon may know the host.
     """
     try:
-        volume_moves.give_up_volumes(context, host, names)
+        volume_moves.give_up_volumes(context, host, agent_hostnames)
     except MesosctlError as error:
         context.events.warn(
             f"Marathon was not told that the volumes of {host.name} are gone: {error.what}. If an app waits for one: "
@@ -358,8 +358,10 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
     """Take the host's ZooKeeper server out of the ensemble, if it has one."""
     if not leaving.has(Role.ZOOKEEPER):
         return
-    idle = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
-    hosts = tuple(idle if host.name == idle.name else host for host in context.cluster.hosts)
+    host_without_zookeeper = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
+    hosts = tuple(
+        host_without_zookeeper if host.name == host_without_zookeeper.name else host for host in context.cluster.hosts
+    )
     without_server = context.with_cluster(replace(context.cluster, hosts=hosts))
     raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), RETRY_ADVICE)
 
