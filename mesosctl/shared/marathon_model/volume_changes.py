@@ -1,9 +1,12 @@
-"""The rules for changing the persistent volumes of an app or a pod.
+"""The rules for changing the persistent volumes of an app or a pod (a `RunSpec`).
 
 A definition must always include every volume that its instances have. So a change may add or enlarge a volume, but
-cannot drop it, shrink it or move it to another disk. For the same reason, a rollback keeps the volumes that have been
-added or enlarged since the version to which it returns. A `RunSpec` is an app or a pod, and one with persistent volumes
-is called "resident".
+cannot drop it, shrink it or move it to another disk. A rollback follows the same rules: it restores an earlier
+definition, but keeps any volume that has been added or enlarged since then.
+
+An app or a pod with persistent volumes is called "resident". Throughout this module, `existing` lists the volumes that
+its instances really have, which may lag behind the definition. If a volume's size differs between instances, `existing`
+has the largest size.
 """
 
 from __future__ import annotations
@@ -20,10 +23,7 @@ from mesosctl.shared.marathon_model.pod import Pod, PodVolume
 from mesosctl.shared.marathon_model.volume_names import volume_paths
 
 VolumeSizes = Mapping[str, int]
-"""Sizes in MB, by the volume's name.
-
-The parameters named `existing` have the volumes that instances really have, each with its largest size among them.
-"""
+"""Sizes in MB, by the volume's name."""
 
 _COPY_ADVICE = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
 
@@ -40,15 +40,15 @@ def defined_sizes(spec: RunSpec) -> VolumeSizes:
 
 
 def shown_names(spec: RunSpec) -> dict[str, str]:
-    """Return what messages call each volume, by the volume's name. For an app, that is the volume's mount path."""
+    """Map each volume's name to the name to use in messages. For an app, messages use the volume's mount path."""
     return volume_paths(spec) if isinstance(spec, App) else {name: name for name in defined_sizes(spec)}
 
 
 def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[Violation]:
     """Yield the reasons why a resident app or pod cannot change from `old` to `new`.
 
-    Only what is in `existing` is protected. A volume or a size that was defined, but that no instance has got, can be
-    given up.
+    Only the volumes and sizes in `existing` are protected. If no instance has received a newly defined volume or a
+    larger size yet, the change may take it back.
     """
     if type(old) is not type(new):
         yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
@@ -94,10 +94,13 @@ def _find_forbidden_changes(old: RunSpec, new: RunSpec, existing: VolumeSizes) -
 
 
 def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
-    """Return the definition `earlier` for a rollback, with the volumes that `present` has enlarged or added.
+    """Return the definition to roll back to: `earlier`, plus the volumes that `present` has enlarged or added.
 
-    A label records their earlier sizes (see `kept_label`). An added volume is kept but not mounted, because its mount
-    may be what broke the present version. If `earlier` has no persistent volumes at all, it is returned unchanged.
+    The result has a label with the sizes that these volumes had in `earlier`. That label lets the user apply the old
+    definition file again (see `kept_label`).
+
+    An added volume is kept but not mounted, because its mount may be what broke the present version. If `earlier` has
+    no persistent volumes at all, it is returned unchanged.
     """
     earlier_sizes = defined_sizes(earlier)
     kept: dict[str, PersistentVolume] = {}

@@ -1,13 +1,17 @@
-"""Matches the persistent volumes of an app's new definition with the stored ones, so that an update keeps their data.
+"""Matches the persistent volumes of an app's new definition with the stored volumes, so that updates keep their data.
 
-In `container.volumes`, a persistent volume is an entry with `persistent`. Its `containerPath` is the volume's name, and
-a directory in the sandbox. A "mount" is a second entry, whose `hostPath` is that name and whose `containerPath` is
-where the program finds the data. A user may also write both as a single entry, and the name is then derived from its
-path.
+A persistent volume normally takes two entries in `container.volumes`:
+
+    {containerPath: data, persistent: {size: 512}}
+    {containerPath: /var/lib/data, hostPath: data}
+
+The first entry creates the volume. `data` is the volume's name, and also its directory in the sandbox. The second entry
+is a "mount", which shows the volume to the program at /var/lib/data. A user may instead write a single entry with both
+the path and `persistent`. The volume's name is then derived from the path, as in `var-lib-data`.
 
 The name is part of the volume's id, so it must never change. But a user's file may declare the volume differently than
-before: as one entry instead of two, or at another path. The app parser calls `with_volume_names_of`, which keeps such a
-volume under its old name and mounts it at the new path.
+before: as one entry instead of two, or at another path. The app parser therefore calls `with_volume_names_of`, which
+keeps such a volume under its old name and mounts it at the new path.
 """
 
 from __future__ import annotations
@@ -29,8 +33,8 @@ def volume_name_for(path: str) -> str:
 def volume_paths(app: App) -> dict[str, str]:
     """Return the path at which the program finds each persistent volume, by the volume's name.
 
-    That is the path of the first mount of the whole volume. Without such a mount, it is the volume's name, which is a
-    directory in the sandbox.
+    The path comes from the volume's first mount. Mounts of a subdirectory do not count. If a volume has no mount, its
+    path is its name, which is a directory in the sandbox.
     """
     # The list is reversed so that the first mount of a volume overwrites the later ones.
     mounts = {mount.hostPath: mount.containerPath.rstrip("/") for mount in reversed(app.volumes)}
@@ -39,7 +43,7 @@ def volume_paths(app: App) -> dict[str, str]:
 
 
 def with_volume_names_of(old: App, new: App) -> App:
-    """Return the definition `new`, in which each volume that `old` already has carries its stored name.
+    """Return the definition `new`, with its volumes renamed to the names of the matching volumes in `old`.
 
     Mounts are adjusted or added, so that the program still finds every volume at the path that `new` asks for.
     """
@@ -52,14 +56,15 @@ def with_volume_names_of(old: App, new: App) -> App:
     # Map each name in the new definition to the name under which the volume is stored.
     stored_names = _match_by_name_or_path(old_paths, new_paths)
     stored_names |= _match_moved_volume(old, new, stored_names)
-    # An added volume must not take the name, and with it the data, of a stored one.
+    # An added volume must not have the name of a stored volume, because it would take over that volume's data.
     for added in sorted(new_paths.keys() - stored_names.keys()):
         if added in old_paths:
             stored_names[added] = _find_unused_name(added, {*old_paths, *new_paths, *stored_names.values()})
         else:
             stored_names[added] = added
 
-    # A renamed volume that was only a directory in the sandbox needs a mount to stay at its path.
+    # Without a mount, the program finds a volume under its name in the sandbox. If such a volume is renamed, add a
+    # mount so that the program still finds it at the same path.
     mounts: list[AppVolume] = []
     for name, path in new_paths.items():
         if path == name and stored_names[name] != name:
@@ -72,7 +77,7 @@ def with_volume_names_of(old: App, new: App) -> App:
 
 
 def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str]) -> dict[str, str]:
-    """Map the new name of each volume that keeps its name or its path to its stored name.
+    """Return `{new name: stored name}` for each volume whose name or path is unchanged.
 
     Both arguments are results of `volume_paths`. Each stored volume is matched at most once.
     """
@@ -84,8 +89,8 @@ def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str])
 
     stored_names: dict[str, str] = {}
     unmatched = set(old_paths)
-    # A name that the user chose counts most, then the path. A name that was only derived from a path counts least,
-    # because the stored volume with that name may have moved to another path since.
+    # Prefer a match by a name that the user chose, and then a match by path. A name that was only derived from a path
+    # comes last, because the stored volume with that name may have moved to another path since.
     for name, stored in (*by_chosen_name, *by_path, *by_name):
         if name not in stored_names and stored in unmatched:
             stored_names[name] = stored
@@ -96,9 +101,9 @@ def _match_by_name_or_path(old_paths: dict[str, str], new_paths: dict[str, str])
 def _match_moved_volume(old: App, new: App, stored_names: dict[str, str]) -> dict[str, str]:
     """Return `{new name: stored name}` for a volume that has moved to a new path, or an empty dict.
 
-    A volume counts as moved if `stored_names` leaves exactly one old and one new volume unmatched. If the app has other
-    volumes too, the two must also have the same size and settings. Otherwise the new one might be meant to replace the
-    old one.
+    `stored_names` has the matches found so far. A volume counts as moved if exactly one old volume and one new volume
+    are still unmatched. If the app has other volumes too, the two unmatched volumes must also have the same size and
+    settings. With different settings, the user may have meant to drop the old volume and add an unrelated volume.
     """
     matched = set(stored_names.values())
     unmatched_old = [volume for volume in old.volumes if volume.persistent and volume.containerPath not in matched]
@@ -118,7 +123,10 @@ def _find_unused_name(name: str, taken: Collection[str]) -> str:
 
 
 def _apply_stored_name(volume: AppVolume, stored_names: dict[str, str]) -> AppVolume:
-    """Return a persistent volume under its stored name, or a mount whose `hostPath` begins with that name."""
+    """Return an entry of `container.volumes` with the volume's new name replaced by its stored name.
+
+    A persistent volume has the name in `containerPath`, and a mount has it at the start of `hostPath`.
+    """
     if volume.persistent:
         return replace(volume, containerPath=stored_names[volume.containerPath])
     volume_name, slash, subpath = (volume.hostPath or "").partition("/")

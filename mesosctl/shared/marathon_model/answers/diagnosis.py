@@ -1,8 +1,10 @@
 """The structs of a diagnosis: Marathon's report of how an app or a pod is doing, and why.
 
-Marathon sends a `Diagnosis` from `/v2/diagnoses` and for `?embed=diagnosis`; docs/health.md describes it for users. The
-other structs are its parts. The "present configuration" is the app's latest definition, and "old" instances still run
-an earlier one.
+Marathon sends a `Diagnosis` from `/v2/diagnoses` and for `?embed=diagnosis`. The other structs are parts of a
+`Diagnosis`. docs/health.md describes them for users.
+
+The "present configuration" is the app's latest definition, and "old" instances still run an earlier definition.
+Versions such as 0.4 are releases of mesosctl, which includes its own Marathon.
 """
 
 from __future__ import annotations
@@ -25,14 +27,15 @@ class AppStatus(StrEnum):
     WAITING = "waiting"
     UNHEALTHY = "unhealthy"
     UNSERVED = "unserved"
-    """The app runs, but cannot be reached as it asks.
+    """The app runs, but is not reachable at an address that its labels ask for.
 
-    Either the ingress proxy does not serve a URL from its labels, or nothing listens behind one of its virtual IPs.
+    Either the ingress (the cluster's load balancer) does not serve one of the app's URLs, or nothing listens behind one
+    of the app's virtual IPs.
     """
 
 
 TROUBLED = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)
-"""The statuses that mean a problem. A diagnosis with one of them also reports the cause."""
+"""The statuses that mean a problem. A diagnosis with such a status also reports the cause."""
 
 
 class WaitsFor(StrEnum):
@@ -55,7 +58,7 @@ class SymptomKind(StrEnum):
 
 
 class InstanceCounts(msgspec.Struct, frozen=True):
-    """The numbers of an app's instances. `running` and `healthy` count only those of the present configuration."""
+    """The numbers of an app's instances. `running` and `healthy` do not include old instances."""
 
     desired: int = 0
     running: int = 0
@@ -95,11 +98,12 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     Examples are `exit status 1` and `out of memory (mem: 32)`. For other causes, it is the agent's message.
     """
     in_a_row: int = 0
-    """The highest number of consecutive crashes of one instance. Older releases of Marathon do not count them, and give
-    0.
+    """The highest number of consecutive crashes of one instance.
+
+    It is 0 if Marathon is too old to count them.
     """
     current: bool = True
-    """Whether the present configuration crashes, and not only an old one."""
+    """Whether instances of the present configuration crash, and not only old instances."""
     reason: str = ""
     """A summary for users, without the time of the next start: `crashed 3 times in 8 s, out of memory (mem: 32)`."""
 
@@ -111,7 +115,7 @@ class ConstraintMatch(msgspec.Struct, frozen=True):
 
 
 class Shortage(msgspec.Struct, frozen=True, rename="camel"):
-    """A resource of which an instance needs more than was offered."""
+    """A resource that is too scarce: an instance needs more of it than any agent has offered."""
 
     resource: str
     needed: float
@@ -126,7 +130,9 @@ class WaitingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     agents: int = 0
     """The number of agents whose last offer was declined."""
     hosts: tuple[str, ...] = ()
-    """The agents to which instances are bound, either by a volume or by an unreachable task."""
+    """The agents that the instances must wait for, because their volumes or their unreachable tasks are on those
+    agents.
+    """
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
 
@@ -137,7 +143,7 @@ class UnhealthyInstances(msgspec.Struct, frozen=True, kw_only=True, rename="came
     instances: int = 0
     hosts: tuple[str, ...] = ()
     error: str = ""
-    """The last error of the check that fails for `task_id`."""
+    """The last error of the failing health check, on the task `task_id`."""
     task_id: str = ""
 
 
@@ -182,11 +188,11 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
     start_seconds: float = 0.0
     """How long an instance may take to start.
 
-    For a health check, that is at least its delay and its grace period. A grace period that is just the default does
-    not count.
+    If the symptom is a failing health check, this is at least the check's delay and its grace period. A grace period
+    with the default value is not included.
     """
     interval_seconds: float = 0.0
-    """The time between two checks, which may pass after the start before a success is noticed."""
+    """The time between two checks. After an instance has started, it can take this long until a check notices."""
     crashes: int = 0
     """The highest number of consecutive crashes of one instance."""
     at: str = ""
@@ -199,7 +205,7 @@ class Symptom(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, ren
 
 
 class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """A task on an unreachable agent that the app no longer counts, and that may still be running."""
+    """An unreachable task that no longer counts towards its app's instances, although it may still be running."""
 
     id: str
     """For a pod, the id of the instance."""
@@ -213,8 +219,8 @@ class ReplacedTask(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """The status of one app or pod, with the cause and the details of any problems.
 
-    If there are several problems, the one that comes first in `TROUBLED` decides the status. The details of the others
-    are filled in as well.
+    If there are several problems, the order of `PROBLEM_STATUSES` decides which problem becomes the status. The details
+    of the other problems are filled in as well.
     """
 
     id: str
@@ -224,7 +230,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """An `AppStatus`."""
     instances: InstanceCounts
     cause: str = ""
-    """A code for programs to match. It is empty unless the status is one of `TROUBLED`."""
+    """A code for the cause, for programs to match. It is empty unless the status is in `PROBLEM_STATUSES`."""
     message: str = ""
     """The cause, as text for users. Parts of this text come from the tasks themselves."""
     failing: FailingInstances | None = None
@@ -234,14 +240,14 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     symptoms: tuple[Symptom, ...] | None = None
     """This is None if Marathon is older than 0.4. The client must then detect the symptoms itself."""
     urls: tuple[AppUrl, ...] = ()
-    """The app's URLs. If the cluster has no ingress proxy, it has only those that labels ask for.
+    """The app's URLs. If the cluster has no ingress, only the URLs that the app's labels ask for are listed.
 
     It is empty if Marathon is older than 0.4.
     """
     absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
     """Agents that have not reconnected since a new master was elected. The state of their tasks may be out of date."""
     replaced: tuple[ReplacedTask, ...] = ()
-    """Unreachable tasks that the app no longer counts. It is empty if Marathon is older than 0.7."""
+    """Unreachable tasks that no longer count towards the app's instances. It is empty if Marathon is older than 0.7."""
 
     @property
     def hosts(self) -> tuple[str, ...]:

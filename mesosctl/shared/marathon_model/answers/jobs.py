@@ -1,7 +1,7 @@
-"""The structs with which `/v1/jobs` reports jobs, their schedules and their runs.
+"""The structs in which `/v1/jobs` reports jobs, their schedules and their runs.
 
-They have the form that the clients of Metronome, the job scheduler of DC/OS, expect. Times are text such as
-`2026-01-31T12:00:00.000+0000`.
+They follow the format of Metronome, the job scheduler of DC/OS, so that Metronome's clients can read them. Times are
+text such as `2026-01-31T12:00:00.000+0000`.
 """
 
 from __future__ import annotations

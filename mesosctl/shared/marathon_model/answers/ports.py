@@ -18,9 +18,9 @@ PORT_CLOSED = "port-closed"
 
 class PortState(StrEnum):
     OPEN = "open"
-    """An instance of the app's latest definition has accepted a connection.
+    """At least one instance of the app's latest definition has accepted a connection.
 
-    One is enough, because the others may be standbys.
+    The other instances may be standbys, which do not listen.
     """
     CLOSED = "closed"
     """All instances of the latest definition refuse connections."""
@@ -38,7 +38,7 @@ class AppPort(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     state: str
     """A `PortState`."""
     symptom: Symptom | None = None
-    """Describes a closed port, so that a deployment that needs this port can report why it failed."""
+    """The details if the port is closed. A deployment that needs this port uses them to report why it failed."""
 
 
 class PortList(msgspec.Struct, frozen=True):

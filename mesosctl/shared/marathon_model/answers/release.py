@@ -16,7 +16,7 @@ from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKin
 CRASHES_UNTIL_FAILURE = 3
 """A release has failed once one instance has crashed this many times in a row."""
 PATIENCE = 15.0
-"""Seconds that any other symptom may last, beyond the time that instances need to start."""
+"""How many seconds a symptom other than crashes may last, in addition to the time that instances need to start."""
 
 
 class ReleaseFailure(msgspec.Struct, frozen=True):
@@ -28,13 +28,15 @@ class ReleaseFailure(msgspec.Struct, frozen=True):
 def find_release_failure(
     symptoms: Iterable[Symptom], *, patience: float = PATIENCE, since: str = "", grace: float = 0.0
 ) -> ReleaseFailure | None:
-    """Return the first symptom that has lasted too long, as a failure, or None if it is still worth waiting.
+    """Return a failure for the first symptom that has lasted too long, or None if it is still worth waiting.
 
-    `since` is the release's version, which is a timestamp. A crash loop counts only if its last crash happened at or
-    after that time.
+    `since` is the release's version, which is a timestamp. Crashes count only if the last crash happened at or after
+    that time.
 
-    `grace` is the longest grace period of a health check in the app's file. Marathon's symptoms ignore a grace period
-    that equals the default, because Marathon cannot tell whether the file has asked for it. So the caller must pass it.
+    `grace` is the longest health check grace period that the user wrote in the app's definition file. It extends the
+    time allowed for a health check to pass. A symptom's `start_seconds` includes the grace period only if it differs
+    from the default, because Marathon cannot tell a written default from an omitted value. The caller has the file, and
+    can tell.
     """
     for symptom in symptoms:
         if symptom.kind == SymptomKind.CRASHES:
@@ -47,9 +49,10 @@ def find_release_failure(
 
 
 def _seconds_needed(symptom: Symptom, grace: float) -> float:
-    """Return how long a symptom may last in a healthy release.
+    """Return how long a symptom may last even if the release is healthy.
 
-    That is the time to start plus one interval between checks, because the first check may have come too early.
+    This is the time that an instance needs to start, plus one interval between checks. The interval is added because a
+    check may have run just before the instance was ready.
     """
     if symptom.kind == SymptomKind.HEALTH_CHECK:
         return max(symptom.start_seconds, grace) + symptom.interval_seconds

@@ -1,8 +1,10 @@
 """The responses of `/v2/volumes`, which lists the instances of apps and pods that have persistent volumes.
 
-Such an instance is called a "resident", and its volumes on one agent are a "site". To move a resident to another agent,
-Marathon reserves a "spare" site there, and switches the instance over once the data has been copied. A "hold" keeps an
-instance stopped, for example during a backup. docs/hosts.md describes moves for users.
+Such an instance is called a "resident", and its set of volumes on one agent is a "site". To move a resident to another
+agent, Marathon reserves a "spare" site on that agent. Once the data has been copied, Marathon switches the instance to
+the spare site. docs/hosts.md describes moves for users.
+
+Versions such as 0.7 are releases of mesosctl, which includes its own Marathon.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ class MoveStage(StrEnum):
     PLACING = "placing"
     """Marathon looks for an agent that has room."""
     RESERVED = "reserved"
-    """The spare site has volumes that wait for the data. The instance still uses its old ones."""
+    """The spare site has empty volumes for the copy. The instance still uses its old volumes."""
     SWITCHED = "switched"
     """The instance uses the copied data. Its old volumes are kept, and are now the spare site."""
 
@@ -57,34 +59,39 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     stopped: bool
     """Whether the instance has no task."""
     unreachable: bool = False
-    """Whether the master has lost contact with its task. Releases before 0.7 do not report this."""
+    """Whether the master has lost contact with the instance's task. Marathon before 0.7 does not report this."""
     suspended: bool = False
     """Whether the instance was stopped because its app was scaled down. It keeps its volumes."""
     ready: bool = False
-    """Whether it runs, and passes its health checks if it has any."""
+    """Whether the instance runs and passes its health checks, if it has any."""
     has_health_checks: bool = False
     awaits_readiness: bool = False
-    """Whether it has started again after a hold, and has yet to pass its readiness checks."""
+    """Whether the instance has started again after a hold (see `held_for`), and has yet to pass its readiness
+    checks.
+    """
     awaits_first_start: bool = False
-    """Whether it has switched to a copy of its data on which no process has started yet.
+    """Whether the instance has switched to the copy of its data, but no process has started on that copy yet.
 
-    In that case it can still return to its old site, once it is stopped.
+    Until a process starts, the instance can still be stopped and switched back to its old site.
     """
     launch_error: str = ""
     """Why the last attempt to start on the copied data failed."""
     held_for: str = ""
-    """The reason for the hold that keeps it stopped, or "" if there is no hold."""
+    """Why a client has put a "hold" on the instance, or "" if there is no hold.
+
+    A hold keeps the instance stopped, for example during a backup.
+    """
     resizing: bool = False
-    """Whether its reservation or its volumes have yet to grow to what its app defines."""
+    """Whether the instance's reservation or volumes have yet to grow to the sizes in the app's definition."""
     site: VolumeSite | None = None
-    """The volumes that its tasks use; None until they exist."""
+    """The volumes that the instance's tasks use; None until the volumes exist."""
     move: MoveStage | None = None
     spare: VolumeSite | None = None
-    """During a move, the site that is not in use: the new one before the switch, and the old one after it."""
+    """During a move, the site that is not in use: the new site before the switch, and the old site after the switch."""
     keeps_hostname: bool = False
-    """Whether its tasks have the same host name on every agent."""
+    """Whether the instance's tasks have the same host name on every agent."""
     hostname: str = ""
-    """The host name that its tasks keep. It is "" before the first launch, and if Marathon is older than 0.6."""
+    """The host name that the tasks keep. It is "" before the first launch, and if Marathon is older than 0.6."""
 
 
 class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
@@ -92,15 +99,13 @@ class ResidentList(msgspec.Struct, frozen=True, rename="camel"):
 
     instances: tuple[Resident, ...]
     adds_on_host: bool = False
-    """Whether this Marathon lets a client choose the agent for a new instance. Releases before 0.6 do not."""
+    """Whether this Marathon lets a client choose the agent for a new instance. This is supported since 0.6."""
     starts_over: bool = False
-    """Whether this Marathon has the route `start-over`, which gives an instance new volumes. Releases before 0.7 do
-    not.
-    """
+    """Whether this Marathon has the route `start-over`, which gives an instance new volumes. It exists since 0.7."""
 
 
 class LostVolume(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """An app or a pod whose volume was given up as lost, and into which no saved data has been restored since."""
+    """A volume of an app or a pod that was given up as lost. It is reported until a backup is restored into the app."""
 
     app: str
     at: float

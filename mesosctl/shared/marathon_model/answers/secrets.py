@@ -11,7 +11,7 @@ PATH = "/v2/secrets"
 
 
 class PreviousValue(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """Describes the value to which a secret can be rolled back."""
+    """Describes a secret's previous value, which a rollback would restore."""
 
     changed_at: str
     changed_by: str | None = None
@@ -24,13 +24,13 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     changed_at: str
     changed_by: str | None = None
     used_by: tuple[str, ...] = ()
-    """The apps, pods and jobs that refer to it."""
+    """The apps, pods and jobs that refer to the secret."""
     outdated: tuple[str, ...] = ()
-    """The apps and pods that have a task with another value than the current one."""
+    """The apps and pods that have a task with an outdated value."""
     problem: str | None = None
     """Why the secret cannot be decrypted, or None if it can."""
     up_to_date: tuple[str, ...] = ()
-    """The apps and pods that run, and whose tasks all have the current value."""
+    """The running apps and pods in which every task has the current value."""
     previous: PreviousValue | None = None
     """None if the secret still has its first value, or if Marathon is older than 0.4."""
     rolled_back: bool = False
@@ -42,7 +42,7 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """
 
     def describe_user(self, id: str) -> str:
-        """Return an entry of `used_by` as it is shown to users: `job ID` for a job, and otherwise unchanged."""
+        """Return an entry of `used_by` as it is displayed: `job ID` for a job, and otherwise the entry itself."""
         return f"job {self.jobs[id]}" if id in self.jobs else id
 
 
@@ -56,7 +56,8 @@ class SecretUpdate(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unkno
     value: str | None = None
     base64: bytes | None = None
     rollback: str | None = None
-    """Asks to return to the previous value.
+    """Asks to roll back to the previous value.
 
-    The field holds the `changedAt` of the value to undo, so that a later change is not undone by accident.
+    The client sends the `changedAt` of the value that it wants to undo. This keeps it from accidentally undoing a later
+    change by somebody else.
     """

@@ -1,8 +1,8 @@
 """The structs that report whether the ingress, the cluster's HAProxy load balancer, serves an app's URLs.
 
-Marathon sends the ingress hosts a "route" for each port of an app. Every host regularly posts an `IngressReport` with
-the routes that it has applied and those that fail. From these reports Marathon derives an `AppUrl` for each URL, which
-it sends to its clients.
+For each port of an app, Marathon sends the ingress hosts a "route": the port's host names, its service port and the
+tasks to forward to. Every ingress host regularly posts an `IngressReport`, which says which routes it has applied and
+which routes fail. From these reports Marathon derives an `AppUrl` for each URL, and sends the result to API clients.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ class UrlState(StrEnum):
     SERVED = "served"
     """Every ingress host serves the URL, with the ready tasks of the app's latest definition."""
     PENDING = "pending"
-    """A change is on its way, and will end in one of the other states."""
+    """A change is being applied. Afterwards the URL will be in one of the other states."""
     NOT_SERVED = "not-served"
     UNKNOWN = "unknown"
 
@@ -61,7 +61,7 @@ class UrlReason(StrEnum):
 class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """One URL of an app, and whether it is served.
 
-    The URL is either a host name of one of the app's ports, or that port's service port on one ingress host.
+    An app's port has a URL for each of its host names. It also has a URL on each ingress host for its service port.
     """
 
     url: str
@@ -70,7 +70,7 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     state: str
     """A `UrlState`."""
     reason: str = ""
-    """A `UrlReason`, unless it is served."""
+    """A `UrlReason`, or "" if the URL is served."""
     message: str = ""
     """The reason, as text for users."""
     hosts: tuple[str, ...] = ()
@@ -85,13 +85,14 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     Not every URL is required: each port of an app gets a service port, and so a URL, even if no label asks for it.
     """
     seconds: float = 0.0
-    """How long it has not been served, as far as that is known."""
+    """How long the URL has not been served, as far as Marathon knows."""
 
 
 class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     """Identifies one version of a route.
 
-    Marathon sends it with the route, and an ingress host reports it back once it has applied that version.
+    Marathon sends the revision with the route. An ingress host reports the revision back once the host has applied that
+    version.
     """
 
     layout: str
@@ -99,12 +100,13 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     tasks: str
     """A digest of the route's tasks.
 
-    A host reports it as empty until it has made a test connection to each task and a test request for each host name.
+    A host first probes the route: it makes a test connection to each task, and a test request for each host name. Until
+    that is done, the host reports an empty digest.
     """
     probed: bool = False
-    """Whether the hosts make those tests.
+    """Whether the hosts probe this route.
 
-    They skip a port that has neither a label, nor a health check, nor a `containerPort`.
+    Hosts probe a port only if it has a label, a health check or a `containerPort`.
     """
 
 
@@ -130,15 +132,16 @@ class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Set if only this host name is concerned."""
 
     def concerns(self, host_name: str | None) -> bool:
-        """Return whether this fault keeps a URL from being served.
+        """Return whether this fault keeps the URL with `host_name` from being served.
 
-        The URL is that of `host_name`, or the service port if `host_name` is None.
+        Pass None to ask about the URL of the service port.
         """
         if self.task:
             return False
         if self.host_name:
             return self.host_name == host_name
-        # What is left is a fault of the whole route, or one of only the service port.
+        # A fault without a port concerns all URLs of the route. A fault with a port concerns only the service port's
+        # URL.
         return self.port is None or host_name is None
 
 
@@ -149,7 +152,7 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     address: _HostName
     """The address at which clients reach the host."""
     hosts: Annotated[tuple[_HostName, ...], Meta(max_length=1000)] = ()
-    """All ingress hosts of the cluster, so that Marathon notices one that does not report."""
+    """All ingress hosts of the cluster, so that Marathon notices if a host does not report."""
     http_port: int = 80
     https_port: int | None = None
     groups: tuple[_Text, ...] = ()
@@ -157,22 +160,25 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     service_ports: Annotated[tuple[tuple[int, int], ...], Meta(max_length=1000)] = ()
     """The ranges of allowed service ports, each as its first and last port."""
     private_ports: bool = False
-    """Whether a service port is public only if the port's own labels ask for that."""
+    """Whether service ports are private by default. A port's own labels can then make it public."""
     has_proxies: bool = False
     """Whether the host trusts load balancers in front of it, which may terminate TLS."""
     revisions: dict[str, RouteRevision] = {}
     """The version of each route that the host has applied. Like `faults`, it is keyed by `route_key`."""
     faults: dict[str, tuple[RouteFault, ...]] = {}
     loopback_only: dict[str, tuple[_Text, ...]] = {}
-    """For each `route_key`, the tasks on this host that listen only on a loopback address, and are reached there."""
+    """For each `route_key`, the tasks on this host that listen only on a loopback address. HAProxy uses that
+    address.
+    """
     uncertified: frozenset[_Text] = frozenset()
-    """The host names for which the host has no certificate, and will not order one."""
+    """The host names that have no certificate on this host, and for which it will not order any."""
     certified: tuple[_Text, ...] | None = None
-    """The names that the host's certificates cover, including wildcards. A dry run checks new host names against them.
+    """The names that the host's certificates cover, including wildcards.
 
-    It is None if the host has no HTTPS, is older than 0.5, or orders certificates as it needs them.
+    Marathon's dry run uses this list to warn about new host names without a certificate. It is None if the host has no
+    HTTPS, runs a mesosctl older than 0.5, or orders certificates on demand.
     """
     failed_orders: dict[_Text, _Text] = {}
-    """Why the last order from the ACME server has failed, by host name."""
+    """Why the last certificate order at the ACME server has failed, by host name."""
     refusal: _Text = ""
-    """The error with which HAProxy rejects a new configuration, if it does."""
+    """The error message if HAProxy has rejected a new configuration, and otherwise ""."""

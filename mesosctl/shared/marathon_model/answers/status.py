@@ -76,7 +76,7 @@ class VersionTimes(_Answer, frozen=True, kw_only=True):
 class AppAnswer(_Answer, frozen=True, kw_only=True):
     """An app as `/v2/apps` returns it, with the fields that `?embed=` adds.
 
-    Of the app's definition, it has only the fields that are needed to explain its state.
+    Most fields of the app's definition are left out, because they are not needed to explain the app's state.
     """
 
     id: str
@@ -155,7 +155,7 @@ class WarningCode(StrEnum):
     GRACE_EXCEEDED = "grace-exceeded"
     """Since the last change, a task had to be killed because it did not stop in time."""
     UNCOVERED_VOLUME = "uncovered-volume"
-    """An app with persistent volumes mounts nothing at a `VOLUME` of its image."""
+    """An app has persistent volumes, but none at a path that its Docker image declares as a `VOLUME`."""
 
 
 class AppWarning(_Answer, frozen=True, kw_only=True):

@@ -1,7 +1,8 @@
 """Separates a task's own output from the lines that its executor writes to the same files.
 
-Marathon and the commands that show logs use it. It knows the lines of both mesosctl's own ("bundled") executor and
-Apache's executors. "Chatter" means the routine lines that Apache's executors log at every start and end of a task.
+Marathon and the commands that show logs use this module. It recognises the lines of mesosctl's own ("bundled")
+executor, and the lines of Apache Mesos' executors. "Chatter" means the routine lines that Apache's executors log
+whenever a task starts or exits.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ _APACHE_CHATTER = (
 )
 """Matches the beginning of a line of chatter.
 
-Errors of the executors do not match, because they may explain why a task did not start. The pattern lists the
-executors' source files because a task may log in the same format, that of glog.
+Error lines do not match, because they may explain why a task did not start. Apache's executors log in the format of the
+library glog, and a task may use glog too. The pattern therefore matches only the executors' own source files.
 """
 _APACHE_CHECKS = r"[IW]\d{4} [\d:.]{15} +\d+ (?:checker|checker_process|health_checker)\.cpp:\d+\] "
 _APACHE_ROUTINE = re.compile(f"{_APACHE_CHECKS}|{_APACHE_CHATTER}")
@@ -44,13 +45,14 @@ def is_chatter(line: str) -> bool:
 def strip_executor_lines(lines: Iterable[str]) -> list[str]:
     """Return only what the task itself has written.
 
-    The executor's text is also cut from the end of a line, where it lands if the task has left that line unfinished.
+    If the task has not finished a line, the executor's next message is appended to that line. Such a message is cut
+    off, and the task's part is kept.
     """
     task_lines = []
     for line in lines:
         before_our_executor = line.partition(EXECUTOR_TAG)[0]
         task_text = _APACHE_ROUTINE.split(before_our_executor, maxsplit=1)[0]
-        # Drop a line that was only the executor's, but keep one that was empty to begin with.
+        # Drop a line that had only the executor's text, but keep a line that was empty to begin with.
         if task_text or not line:
             task_lines.append(task_text)
     return task_lines

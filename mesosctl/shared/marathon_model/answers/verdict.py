@@ -1,10 +1,10 @@
 """The request and response of `POST /v2/verdict`, Marathon's dry run of a change to apps, pods, groups or jobs.
 
-The body is a `Change`. Marathon processes it like a real change, with the caller's rights, but stops before it stores
-anything. It responds with status 200 and a `Verdict`, even if it would refuse the change.
+The request's body is a `Change`. Marathon processes the change as usual, with the caller's rights, but stops before
+storing anything. Marathon responds with status 200 and a `Verdict`, even if it would refuse the change.
 
-Apache's Marathon and our releases before 0.4 respond with 404. For them, `marathon_model.preview` makes the checks that
-need no server.
+Apache's Marathon, and mesosctl's Marathon before release 0.4, respond with 404. The client then falls back on
+`marathon_model.preview`, which makes the checks that need no server.
 """
 
 from __future__ import annotations
@@ -23,12 +23,14 @@ Definition = dict[str, Any]
 class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, rename="camel"):
     """All the changes that one command wants to make.
 
-    Marathon evaluates the fields in the order below, each on top of the result of the earlier ones. For example, one of
-    `apps` cannot take over the host name of an app in `removals`, because removals come later.
+    Marathon applies the fields one after another, in the order below. For example, an app in `apps` cannot take over
+    the host name of an app in `removals`, because removals come later.
     """
 
     groups: tuple[Definition, ...] = ()
-    """Each is treated as in `PUT /v2/groups`. If it omits `apps` or `groups`, the group keeps those that it has."""
+    """Each is treated as in `PUT /v2/groups`. If a group omits `apps` or `groups`, its stored apps or subgroups are
+    kept.
+    """
     apps: tuple[Definition, ...] = ()
     """They are treated as in a single `PUT /v2/apps`."""
     pods: tuple[Definition, ...] = ()
@@ -40,7 +42,7 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
     jobs: tuple[Definition, ...] = ()
     """Each is created or replaced, with its schedules, as by `/v0/scheduled-jobs`."""
     partial: bool = False
-    """Whether `apps` keep the fields that they leave out, as with `?partialUpdate=true`."""
+    """Whether each app in `apps` keeps the stored values of the fields that it omits, as with `?partialUpdate=true`."""
     create_only: bool = False
     """Whether an app, pod or job that already exists is refused, as by a `POST`."""
     force: bool = False
@@ -50,8 +52,8 @@ class Change(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
 class Code(StrEnum):
     """The kinds of `Finding`: refusals, probable mistakes and warnings.
 
-    A user accepts a probable mistake by giving its code. Below, a VIP is an app's virtual IP, and the ingress is the
-    cluster's HAProxy load balancer.
+    A probable mistake stops a command, unless the user accepts the mistake's code on the command line. Below, a VIP is
+    an app's virtual IP, and the ingress is the cluster's HAProxy load balancer.
     """
 
     # Refusals.
@@ -65,7 +67,7 @@ class Code(StrEnum):
     NAME_TAKEN = "name-taken"
     """A host name, service port, DNS name or VIP already belongs to another app."""
     LOCKED = "locked"
-    """A running deployment changes the same app. `force` overrides it."""
+    """A running deployment changes the same app. `force` overrides that deployment."""
     OVER_LIMIT = "over-limit"
 
     # These are probable mistakes if the change introduces them, and warnings otherwise.
@@ -74,7 +76,7 @@ class Code(StrEnum):
     DROPPED_FIELD = "dropped-field"
     """A known field that has no effect where it stands, such as `portMappings` on the host's network."""
     UNKNOWN_LABEL = "unknown-label"
-    """A label for the ingress or for a VIP that is misspelt, or is for a port that does not exist."""
+    """A label for the ingress or for a VIP is misspelt, or refers to a port that does not exist."""
     NOT_SERVED = "not-served"
     """The labels ask for a host name, port or VIP that will not be served."""
     UNKNOWN_VOLUME = "unknown-volume"
@@ -94,9 +96,9 @@ class Code(StrEnum):
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
     UNCOVERED_VOLUME = "uncovered-volume"
-    """An app with persistent volumes mounts nothing at a `VOLUME` of its image.
+    """An app has persistent volumes, but none at a path that its Docker image declares as a `VOLUME`.
 
-    This is known only while the app runs that image.
+    Marathon can report this only if the app already runs that image.
     """
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
     """A job's cron expression or time zone that is valid, but may not mean what its author thinks."""
@@ -109,9 +111,9 @@ class Code(StrEnum):
     NOT_REPLACED = "not-replaced"
     """A new single-instance app, which stays down while its host is lost."""
     MAY_RUN_TWICE = "may-run-twice"
-    """A single-instance app whose `unreachableStrategy` replaces a task that may still be running.
+    """A single-instance app has an `unreachableStrategy` that replaces a task which may still be running.
 
-    It is also reported for a change that replaces an unreachable task although the strategy is `disabled`.
+    This code is also used if the strategy is `disabled`, but the change itself replaces an unreachable task.
     """
 
 
@@ -123,7 +125,9 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     id: str
     """The app, pod, group or job; empty if the finding is about the whole change."""
     field: str
-    """The field's path within that definition, such as `/container/volumes(1)/hostPath`. `/` is the whole of it."""
+    """The field's path within that definition, such as `/container/volumes(1)/hostPath`. `/` means the whole
+    definition.
+    """
     message: str
     """What is wrong, worded so that it can be printed after the field's path: "must be a number"."""
     fix: str = ""
@@ -137,7 +141,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
 
 
 class GainedAndLost(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The items of one kind, such as URLs, that a change adds and removes. An instance without items is falsy."""
+    """The items of one kind, such as URLs, that a change adds and removes. The struct is falsy if it has no items."""
 
     gained: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
@@ -180,21 +184,23 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     """Persistent volumes, by name: `gained` are created, and `lost` are released with their data."""
     changed_volumes: tuple[VolumeChange, ...] = ()
     without_effect: tuple[str, ...] = ()
-    """Fields and labels that will have no effect. Each also has a mistake or a warning, which says why."""
+    """Fields and labels that will have no effect. For each, the verdict also has a mistake or a warning that says
+    why.
+    """
 
 
 class Verdict(msgspec.Struct, frozen=True, rename="camel"):
     """The result of a dry run: what is wrong with a change, and what the change would do."""
 
     refusals: tuple[Finding, ...] = ()
-    """Why Marathon would refuse the change. The real request is answered with the first one's `status`."""
+    """Why Marathon would refuse the change. The real request would get the `status` of the first refusal."""
     mistakes: tuple[Finding, ...] = ()
     """Probable mistakes that the change introduces.
 
     The HTTP API accepts them, but the commands stop unless the user accepts their `code`.
     """
     warnings: tuple[Finding, ...] = ()
-    """These include the probable mistakes that the stored definition already has."""
+    """The warnings. They include the probable mistakes that the stored definition already has."""
     consequences: tuple[Consequences, ...] = ()
     """One entry for each app, pod and job that the change lists or removes, sorted by id.
 
