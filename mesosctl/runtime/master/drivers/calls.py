@@ -1,8 +1,8 @@
 """Translates the messages of libmesos' scheduler driver into calls of the Mesos master's HTTP scheduler API.
 
-The driver is part of Apache Mesos' C++ library, and sends protobuf messages that are identified by a name.
-`receiver.py` passes each one to `read_driver_message`. Newer drivers send mostly `Call` messages. Older ones have a
-message type for each request, and `older.py` translates most of those.
+The driver is part of Apache Mesos' C++ library. It sends protobuf messages, each identified by a name, and
+`receiver.py` passes them to `read_driver_message`. Newer drivers send mostly `Call` messages. Older drivers have a
+separate message type for each request, and `older.py` translates most of these types.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class DriverSubscription(NamedTuple):
 async def read_driver_message(
     name: str, body: bytes
 ) -> DriverSubscription | Call | messages.DeactivateFrameworkMessage | None:
-    """Decode a message, and return the subscription, call or deactivation that it asks for.
+    """Decode a driver's message, and return it as a subscription, a call or a request to deactivate the framework.
 
     Return None if the message's name is unknown. Raises DecodeError if its body is malformed.
     """
@@ -59,8 +59,9 @@ async def read_driver_message(
 async def _read_call(body: bytes) -> DriverSubscription | Call:
     """Decode a `Call` message.
 
-    The driver's SUBSCRIBE has the field `force`, which the HTTP API's `Call` lacks. So the body is first decoded as a
-    `SubscribeCall`, which has that field. Any other type of call is then decoded again, as a `Call`.
+    A driver's SUBSCRIBE has the field `force`, which the HTTP API's `Call` lacks. So the body is first decoded as a
+    `SubscribeCall`, which has that field. If the call turns out not to be a SUBSCRIBE, the body is decoded again as a
+    `Call`.
     """
     driver_call = await read_as(messages.SubscribeCall, body)
     if driver_call.type is not Call.Type.SUBSCRIBE or driver_call.subscribe is None:

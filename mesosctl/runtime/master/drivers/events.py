@@ -20,8 +20,8 @@ def translate_event(event: Event, framework_id: FrameworkID, master_pid: str) ->
     `master_pid` is this master's own address, to which the driver will send its replies.
     """
     if event.offers:
-        # A driver sends messages for executors to the address that came with the offer, normally the agent's. Give it
-        # the master's address instead, as the master forwards these messages.
+        # A driver sends its messages for executors to the address that came with the offer, normally the agent's. This
+        # master forwards such messages itself, so the offers carry the master's address.
         pids = (master_pid,) * len(event.offers.offers)
         return messages.ResourceOffersMessage(offers=event.offers.offers, pids=pids)
 
@@ -57,8 +57,8 @@ def make_registered_message(framework_id: FrameworkID, master: MasterInfo, *, ag
 def _translate_status_update(status: TaskStatus, framework_id: FrameworkID, master_pid: str) -> WireMessage:
     """Return the message for a task's status update.
 
-    A driver acknowledges an update only if the message has both a uuid and an address. So the master's address is
-    included exactly if the status has a uuid, which means that it needs an acknowledgement.
+    A status needs an acknowledgement if it has a uuid. A driver sends the acknowledgement only if the message has both
+    a uuid and an address. So the master's address is included if, and only if, the status has a uuid.
     """
     update = messages.StatusUpdateContent(
         framework_id=framework_id,

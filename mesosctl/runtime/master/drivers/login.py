@@ -1,14 +1,14 @@
-"""Authenticates schedulers that use libmesos' driver, the client in Apache Mesos' C++ library, to the Mesos master.
+"""Authenticates schedulers to the Mesos master, if they use libmesos' driver (the client in Apache Mesos' C++ library).
 
-Drivers log in with CRAM-MD5 (RFC 2195), in which the secret itself is never sent:
+Drivers log in with CRAM-MD5 (RFC 2195), which never sends the secret itself:
 
-1. The driver asks to authenticate, and the master connects back and lists its mechanisms.
+1. The driver asks to authenticate. The master opens a connection back to the driver (a `Link`), and lists its
+   mechanisms.
 2. The driver chooses CRAM-MD5, and the master sends a random challenge.
 3. The driver answers with its principal (user name) and an HMAC of the challenge, keyed with its secret.
 
-The master then remembers the principal for the scheduler's address (`Pid`), and `receiver.py` looks it up for each
-later message. A "session" is one such exchange, and a `Link` is the master's connection back to the driver. `Logins`
-holds the master's accounts, with their passwords and rights.
+The master then remembers the principal for the scheduler's address (`Pid`). `receiver.py` looks up the principal for
+each later message.
 """
 
 from __future__ import annotations
@@ -44,7 +44,10 @@ _AUTHENTICATION_PREFIX = messages.INTERNAL + "Authenticat"
 
 
 class _Session:
-    """A login in progress. `scheduler` is the address being authenticated, and `peer` is the sender's IP address."""
+    """A login in progress.
+
+    `scheduler` is the address that is being authenticated. `peer` is the IP address from which the request came.
+    """
 
     def __init__(self, scheduler: Pid, peer: str, link: Link, timeout: TimerHandle) -> None:
         self.scheduler = scheduler
@@ -60,11 +63,12 @@ class DriverLogins:
     def __init__(self, dialer: Dialer, logins: Logins, audit: AuditLog) -> None:
         self._dialer = dialer
         self._logins = logins
+        """The master's accounts, with their passwords and rights."""
         self._audit = audit
         self._sessions: dict[str, _Session] = {}
         """The logins in progress, by session id. The driver addresses its later messages to that id."""
         self._principals: dict[Pid, tuple[str, str]] = {}
-        """For each scheduler that has logged in, its principal and the IP address from which it did so."""
+        """The schedulers that have logged in. Each has its principal and the IP address from which it logged in."""
         self._sessions_started = 0
 
     @staticmethod
@@ -73,11 +77,13 @@ class DriverLogins:
         return message.name.startswith(_AUTHENTICATION_PREFIX)
 
     def principal(self, message: Incoming) -> str | None:
-        """Return the principal of a message's sender, or None if it has not logged in or has lost the right to
-        register.
+        """Return the principal that a message's sender has logged in as.
 
-        Anyone can put a driver's address into a message as the sender. So the message must also come from the IP
-        address from which the driver has logged in.
+        Return None if the sender has not logged in, or if the principal has since lost the right to register a
+        framework.
+
+        Anyone can put a driver's address into a message as the sender. So the message must also come from the same IP
+        address as the driver's login.
         """
         principal, login_peer = self._principals.get(message.sender, (None, ""))
         return principal if principal and login_peer == message.peer and self.is_framework(principal) else None
@@ -88,7 +94,7 @@ class DriverLogins:
         return account is not None and may_use(account, SCHEDULER_ROUTE)
 
     async def receive(self, message: Incoming) -> None:
-        """Handle the next message of a login, and send the answer. Raises DecodeError if it is malformed."""
+        """Handle the next message of a login, and send the answer. Raises DecodeError if the message is malformed."""
         kind = message.name.removeprefix(messages.INTERNAL)
         if kind == messages.AuthenticateMessage.__name__:
             await self._begin_login(message)
@@ -175,7 +181,7 @@ class DriverLogins:
         self._end_login(session_id, messages.AuthenticationCompletedMessage())
 
     def _end_login(self, session_id: str, last: WireMessage | None = None) -> None:
-        """Forget a login in progress and close its connection, after sending the `last` message if there is one."""
+        """Forget a login in progress and close its connection. If `final_message` is given, send it first."""
         if session := self._sessions.pop(session_id, None):
             session.timeout.cancel()
             if last is not None:

@@ -1,16 +1,15 @@
-"""Handles the messages that schedulers on libmesos' driver send to the Mesos master: registration, failover and calls.
+"""Handles the messages that the Mesos master gets from schedulers that use libmesos' driver.
 
-The driver is the client in Apache Mesos' C++ library. Its protocol uses two one-way connections. The driver's messages
-arrive on one, and the master opens the other, the *link*, to the driver's address (`Pid`). A *stream* sends the events
-of one subscription over a link. This module checks each message and passes it to the master's core as a call of the
-HTTP scheduler API. A `Refusal` is the exception for a rejected call.
+The driver is the client in Apache Mesos' C++ library. This module checks each of its messages, and passes it to the
+master's core (the state machine) as a call of the HTTP scheduler API. A rejected call raises `Refusal`.
 
-A driver does not notice if the link breaks while its own connection still works, nor if its master restarts without
-ZooKeeper. So the master may answer the driver's next call with an error message. An error stops a driver, and its
-framework can then start a new driver.
+The driver's protocol uses two one-way connections. The driver opens the first, and sends its messages on it. The master
+opens the second, the *link*, to the driver's address (`Pid`). A `DriverStream` sends the events of one subscription
+over a link.
 
-A framework is *recovered* if the master knows it only from the reports of agents, because it has not subscribed to this
-master yet.
+A driver can be disconnected without noticing. This happens if only the link breaks, or if the master restarts and the
+driver does not watch it through ZooKeeper. The master may then answer the driver's next call with an error message. Any
+error message stops a driver, and the scheduler can then start a new driver.
 """
 
 from __future__ import annotations
@@ -59,15 +58,15 @@ _SENT_MESSAGE_TYPES: tuple[type[WireMessage], ...] = (
     messages.ExitedExecutorMessage,
     messages.FrameworkErrorMessage,
 )
-"""The messages that the master sends to drivers. Their protobuf codecs are prepared before the first is needed."""
+"""The types of message that the master sends to drivers. Their protobuf codecs are prepared in advance."""
 _MAX_ERROR_REPORTS = 100
-"""The most connections that may be opening at once just to report an error. Further errors are only logged."""
+"""The most connections that are being opened at one time only to report an error. Further errors are only logged."""
 _HTTP_ONLY = frozenset({Call.Type.ACKNOWLEDGE_OPERATION_STATUS, Call.Type.RECONCILE_OPERATIONS})
 """The calls that are refused because a driver could not read their answers."""
 
 
 class Drivers:
-    """The schedulers on libmesos' driver. `receive` handles their messages."""
+    """Serves the schedulers that use libmesos' driver. `receive` handles their messages."""
 
     def __init__(
         self,
@@ -80,9 +79,9 @@ class Drivers:
         requires_login: bool = False,
         is_alone: bool = False,
     ) -> None:
-        """`leads` returns whether this master is the leader.
+        """Create the handler. `leads` returns whether this master is the leader.
 
-        Set `is_alone` if this is the only master, and drivers connect to it directly instead of through ZooKeeper.
+        Set `is_alone` if this is the only master, so that drivers connect to it directly and do not use ZooKeeper.
         """
         self._server = server
         self._master = server.master
@@ -142,7 +141,8 @@ class Drivers:
 
         current_stream = self._find_open_stream(sender)
         if current_stream and call.framework_id is None:
-            # The driver repeats its request until it gets an answer, so only answer it again.
+            # The driver is already registered. It repeats its request until an answer arrives, so only repeat the
+            # answer.
             current_stream.greet(again=False)
             return
         if current_stream and current_stream.framework_id != call.framework_id:
@@ -170,8 +170,8 @@ class Drivers:
     ) -> None:
         """Open the link to a driver whose registration has passed the checks, and subscribe its framework.
 
-        A framework that belongs to another scheduler is taken over only with `force`. Without it, the driver gets an
-        error.
+        If the framework belongs to another scheduler, the driver takes it over only if `force` is set. Otherwise the
+        driver gets an error.
         """
         sender = message.sender
         stream_id = str(uuid.uuid4())
@@ -185,6 +185,7 @@ class Drivers:
 
         existing = self._master.state.frameworks.get(call.framework_id.value) if call.framework_id else None
         is_same_scheduler = existing is not None and existing.pid == str(sender)
+        # A `recovered` framework is known only from the reports of agents. No scheduler has subscribed for it here yet.
         belongs_to_other_scheduler = existing is not None and not existing.recovered and not is_same_scheduler
         if belongs_to_other_scheduler and not force:
             self._close_with_error(link, info.name, "Framework failed over")
@@ -206,8 +207,9 @@ class Drivers:
             self._end_when_revoked(link, info.name, principal)
 
     def _end_when_revoked(self, link: Link, framework: str, principal: str) -> None:
-        """Stop the driver once its principal loses the right to run frameworks. This is checked every
-        `WATCH_SECONDS`.
+        """Stop the driver if its principal has lost the right to run frameworks, and otherwise check again later.
+
+        The checks repeat every `WATCH_SECONDS` while the link is open.
         """
         if link.is_open and self._logins.is_framework(principal):
             asyncio.get_running_loop().call_later(WATCH_SECONDS, self._end_when_revoked, link, framework, principal)
@@ -215,8 +217,9 @@ class Drivers:
             self._close_with_error(link, framework, f"The login '{principal}' was revoked")
 
     async def _handle_call(self, message: Incoming, call: Call) -> None:
-        """Check a driver's call other than SUBSCRIBE, and pass it to the master's core. Raises Refusal if it is
-        invalid.
+        """Check a driver's call other than SUBSCRIBE, and pass it to the master's core.
+
+        Raises Refusal if the call is invalid.
         """
         check_call(call)
         check_limits(call, self._master.state.options.limits)
@@ -242,11 +245,14 @@ class Drivers:
                 self._report_error(message, framework.info, refusal.text)
 
     async def _handle_lost_framework(self, message: Incoming, framework_id: FrameworkID | None) -> bool:
-        """Handle a call for a framework that may have been removed, or lost when the master restarted.
+        """Handle a call for a framework that this master may no longer have. Return True if the call must be dropped.
 
-        A driver notices a restart of the master only through ZooKeeper, so it may keep sending calls. If agents have
-        reported the framework to this master, subscribe it again and return False. If the framework is gone, send the
-        driver an error and return True, so that the call is dropped. Return False in all other cases.
+        A driver without ZooKeeper does not notice a restart of the master, and keeps sending calls. The cases are:
+
+        - The framework is `recovered`: the master knows it only from the reports of agents. Subscribe the framework on
+          the driver's behalf, and return False.
+        - The framework was removed, or was lost in the restart. Send the driver an error, and return True.
+        - Otherwise do nothing, and return False.
         """
         state = self._master.state
         id_text = framework_id.value if framework_id else ""
@@ -264,8 +270,8 @@ class Drivers:
             return True
 
         is_unknown = framework is None and removed is None
-        # `state.recovered` has the agents that have not reconnected since the restart. One of them may yet report the
-        # framework.
+        # `state.recovered` has the agents that have not reconnected since the restart. While there are any, the
+        # framework is not lost for certain, because such an agent may still report it.
         if is_unknown and self._is_alone and not state.recovered:
             self._report_error(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True
@@ -274,13 +280,13 @@ class Drivers:
     def _find_senders_framework(
         self, message: Incoming, framework_id: FrameworkID | None, *, is_last: bool = False
     ) -> Framework | None:
-        """Return the framework with this id, after checking that the message comes from its scheduler.
+        """Return the framework with this id, after checking that the message comes from the framework's scheduler.
 
         Raises Refusal if the sender is somebody else, or if the framework is unknown. If the scheduler has been
-        disconnected without knowing it, send it an error and return None.
+        disconnected without noticing, send it an error and return None.
 
         Set `is_last` for a TEARDOWN, the driver's last message. That call needs no open link, because the driver may
-        have closed its connections since sending it.
+        already have closed its connections.
         """
         framework = self._master.state.frameworks.get(framework_id.value if framework_id else "")
         if framework is None:
@@ -290,7 +296,8 @@ class Drivers:
         if self._requires_login and (principal is None or principal != framework.info.principal):
             self._audit.record(principal, message.peer, message.name, framework.id, "refused")
             raise Refusal(401, "The sender has not logged in")
-        # The master does not know the address of a recovered framework's scheduler, so it cannot compare that.
+        # A `recovered` framework has not subscribed to this master. Its scheduler's address is unknown, and so cannot
+        # be compared with the sender's.
         tears_down_recovered_framework = is_last and framework.recovered
         if framework.pid != str(message.sender) and not tears_down_recovered_framework:
             raise Refusal(400, f"The sender is not the scheduler of framework {framework.id}")
@@ -304,7 +311,7 @@ class Drivers:
     async def _wait_for_rate_limit(self, message: Incoming, call: Call) -> bool:
         """Wait until the rate limits allow a call, and return True.
 
-        If too many calls are waiting, send the driver an error, which stops it, and return False.
+        If too many calls are waiting, stop the driver with an error message, and return False.
         """
         try:
             if delay := self._master.delay(call):

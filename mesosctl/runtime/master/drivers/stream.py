@@ -36,8 +36,8 @@ class DriverStream:
         self.link.send(make_registered_message(self.framework_id, self._master, again=again))
 
     def replace(self, offer_ids: Iterable[str]) -> None:
-        """Rescind these offers and ignore all later events, because a new stream for the same driver replaces this
-        one.
+        """Rescind these offers, and ignore all later events. Called when a new stream for the same driver takes
+        over.
         """
         for offer_id in offer_ids:
             self.link.send(RescindResourceOfferMessage(offer_id=OfferID(offer_id)))

@@ -1,8 +1,8 @@
 """Answers the calls of the Mesos master's operator API that drain, deactivate or reactivate an agent, or mark it gone.
 
-`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. Each function
-checks the caller's permission, and commits the change that `master/draining.py` prepares. It returns an awaitable,
-which gives the HTTP status once the change is durable.
+`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each function
+checks the caller's permission, and commits the change that `master/draining.py` prepares. The function returns an
+awaitable, which gives the HTTP status once the change is durable.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from mesosctl.runtime.protocol.master import Call
 
 
 def drain(context: MasterContext, call: Call) -> Awaitable[int]:
-    """Stop offering an agent's resources and kill its tasks, with their grace period cut to the call's maximum."""
+    """Stop offering an agent's resources, and kill its tasks.
+
+    If the call has a `max_grace_period`, no task gets longer than that to exit.
+    """
     arguments = call.drain_agent
     assert arguments
     context.permit.require("drain_agents")

@@ -1,6 +1,6 @@
 """Serves `POST /api/v1`, the Mesos master's operator API: reads a call, runs its function, and writes the answer.
 
-Status codes and error messages are those of Apache Mesos (src/master/http.cpp, src/master/validation.cpp).
+Status codes and error messages are the same as in Apache Mesos (src/master/http.cpp, src/master/validation.cpp).
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Defines what the functions that answer the calls of the Mesos master's operator API receive and return.
+"""The argument and result types of the functions that answer calls of the Mesos master's operator API.
 
-Each such function gets a `MasterContext` and the call. Those that change durable state do so through
+Each such function gets a `MasterContext` and the call. A function changes durable state only through
 `MasterContext.commit`.
 """
 
@@ -48,10 +48,10 @@ class MasterContext:
         return replace(self, permit=permit)
 
     async def commit(self, decide: Callable[[], RegistryChange]) -> int:
-        """Commit the change that `decide` returns, wait until it is durable and in effect, and return HTTP status 200.
+        """Commit the change that `prepare_change` returns. Return HTTP status 200 once it is durable and in effect.
 
-        Changes are made one at a time, so that `decide` sees the result of the earlier ones. A change is completed even
-        if its client disconnects.
+        Changes are made one at a time, so that `prepare_change` sees the result of all earlier changes. A change is
+        completed even if its client disconnects.
         """
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         await self.changes.acquire()
@@ -61,7 +61,8 @@ class MasterContext:
             self.changes.release()
             raise
 
-        # A disconnect cancels this coroutine, but the next change must still wait until this one is in effect.
+        # If the client disconnects, this coroutine is cancelled. The lock must still be held until the change is in
+        # effect, so a callback releases it.
         done.add_done_callback(lambda _: self.changes.release())
         await asyncio.shield(done)
         return 200

@@ -1,10 +1,10 @@
 """Converts the Mesos master's records of tasks, executors, agents and frameworks into messages of the operator API.
 
-`reads.py` uses these messages for responses, and `subscribers.py` for events.
+`reads.py` uses these messages for responses, and `subscribers.py` uses them for events.
 
-The reservations of resources have two formats: an old, *simple* one with a single `role`, and the *refined* one with a
-list of reservations. Frameworks may use either, but operators never get the simple format alone. `to_messages()` writes
-the refined format, and `to_messages(Form.ENDPOINT)` writes both.
+Reservations of resources have two formats. The old, *simple* format has a single `role`, and the *refined* format has a
+list of reservations. Frameworks may use either, but operators always get the refined format. `to_messages()` writes
+only the refined format. `to_messages(Form.ENDPOINT)` adds the fields of the simple format.
 """
 
 from __future__ import annotations
@@ -95,7 +95,8 @@ def build_framework_message(framework: Framework, state: State) -> Response.GetF
 def _build_operator_offer(framework: Framework, offer_and_agent: tuple[MasterOffer, RegisteredAgent]) -> offers.Offer:
     """Return the message for an offer as operators see it.
 
-    Unlike frameworks, operators always get refined reservations, and the role to which the offer is allocated.
+    A framework's own message depends on its capabilities. Operators always get refined reservations and the offer's
+    role.
     """
     offer, agent = offer_and_agent
     return msgspec.structs.replace(
@@ -106,7 +107,7 @@ def _build_operator_offer(framework: Framework, offer_and_agent: tuple[MasterOff
 
 
 def build_short_framework_message(framework: Framework) -> Response.GetFrameworks.Framework:
-    """Return the message for a framework in an event, which leaves out its offers and resources."""
+    """Return the short message for a framework that is used in events. It leaves out offers and resources."""
     return Response.GetFrameworks.Framework(
         framework_info=framework.info,
         active=framework.active,

@@ -1,8 +1,8 @@
 """Serves the Mesos master's endpoints that predate the operator API: `/quota`, `/weights`, `/reserve` and others.
 
-Some take a JSON body, and some a URL-encoded form whose values are JSON. Each handler parses its request, and then uses
-the same function as the corresponding call of `POST /api/v1`. Handlers that make a change return the HTTP status of an
-empty response, or raise Refusal for an HTTP error.
+Some endpoints take a JSON body. Others take a URL-encoded form whose values are JSON. Each handler parses its request,
+and then uses the same function as the corresponding call of `POST /api/v1`. A handler that makes a change returns only
+an HTTP status, and the response has no body. It raises Refusal for an HTTP error.
 
 The routes of `/set-aside` are listed here too. They show and delete stored records that the master cannot read.
 """
@@ -101,10 +101,10 @@ async def _update_weights(context: MasterContext, request: web.Request) -> int:
 async def _read_json(
     request: web.Request, convert: Callable[[object], T], parse_error_format: str, convert_error_format: str
 ) -> T:
-    """Parse a request's JSON body, and return the result of `convert` for it.
+    """Parse a request's JSON body, pass the value to `convert`, and return the result.
 
-    Raises Refusal (400) if the body is not JSON, or if `convert` fails. The error formats are the messages for these
-    two cases, in which `{}` stands for the body.
+    Raises Refusal (400) with `parse_error_format` if the body is not JSON, and with `convert_error_format` if `convert`
+    fails. In both formats, `{}` stands for the body.
     """
 
     def read(body: bytes) -> T:
@@ -120,7 +120,10 @@ async def _read_json(
 
 
 def _add_to_audit(request: web.Request, arguments: T) -> T:
-    """Add the ids, roles and hosts in a request's parsed `arguments` to its audit log entry, and return `arguments`."""
+    """Describe a request's parsed `arguments` in its audit log entry, and return them unchanged.
+
+    The description consists of the ids, roles and hosts in the arguments.
+    """
     amend_audit_entry(request, target=f"{request.path} {describe_call_target(arguments)}".strip())
     return arguments
 
@@ -146,7 +149,10 @@ async def _teardown(context: MasterContext, request: web.Request) -> int:
 async def _perform_form_operation(
     make: Callable[[Form], Offer.Operation], context: MasterContext, request: web.Request
 ) -> int:
-    """Perform the operation that `make` builds from the request's form, on the agent in its field `slaveId`."""
+    """Perform the operation that `make_operation` builds from the request's form.
+
+    The form's field `slaveId` names the agent.
+    """
 
     def read(body: bytes) -> tuple[AgentID, Offer.Operation]:
         form = _parse_form(body)

@@ -1,9 +1,10 @@
 """Answers the calls of the Mesos master's operator API that read or change the quota and the weights of roles.
 
-`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. The helpers
-that take plain arguments instead of a call also serve the older endpoints (`older.py`). The functions check the
-caller's permission, and leave the work to `master/quota.py` and `master/weights.py`. A function that makes a change
-returns an awaitable, which gives the HTTP status once the change is durable.
+`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Most of these
+functions use a helper that takes plain arguments, so that the older endpoints (`older.py`) can use the helper too. This
+module checks the caller's permission, and leaves the work to `master/quota.py` and `master/weights.py`.
+
+A function that makes a change returns an awaitable, which gives the HTTP status once the change is durable.
 """
 
 from __future__ import annotations

@@ -104,8 +104,9 @@ def describe_state(context: MasterContext) -> Response.GetState:
 
 
 def describe_agents(state: State) -> Response.GetAgents:
-    """Return the registered agents, and the "recovered" ones, which are in the registry but have not reconnected
-    yet.
+    """Return the registered agents and the "recovered" agents.
+
+    A recovered agent was stored by an earlier master, and has not reconnected to this master yet.
     """
     return Response.GetAgents(
         agents=make_lazy_list(build_agent_message, state.agents.values()),

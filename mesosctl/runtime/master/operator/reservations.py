@@ -1,7 +1,7 @@
 """Answers the calls of the Mesos master's operator API that change reservations and persistent volumes on an agent.
 
-`api.py` looks up the function for a call in `FUNCTIONS`, after checking that the call has its arguments. Each function
-turns its call into the offer operation that a framework would use for the same purpose, and passes that to
+`api.py` checks that a call has its arguments, and then looks up the call's function in `FUNCTIONS`. Each function turns
+its call into the offer operation that a framework would use for the same purpose. It passes the operation to
 `perform_operation`.
 """
 

@@ -57,7 +57,7 @@ class Subscribers:
     """The clients that are subscribed to the master's events."""
 
     def __init__(self, state: State, maximum: int) -> None:
-        """If there are more than `maximum` subscribers, the oldest are disconnected."""
+        """Start without subscribers. Whenever there are more than `maximum`, the oldest are disconnected."""
         self._state = state
         self._clock = state.clock
         self._heartbeat_interval = state.options.heartbeat_interval
@@ -81,7 +81,7 @@ class Subscribers:
         """Subscribe a client, and send it events until it disconnects.
 
         The first event contains the current state, which `read_state` returns. That event may be large, so it is
-        written in pieces. Changes that happen in the meantime are sent after it.
+        written in pieces. Events for changes that happen in the meantime are sent after the last piece.
         """
         subscriber = Subscriber(RecordStream(), media, permit)
 
@@ -121,7 +121,11 @@ class Subscribers:
 
 
 def _broadcast(subscribers: Iterable[Subscriber], event: Event) -> None:
-    """Send an event to subscribers. It is encoded only once for each format and level of redaction."""
+    """Send an event to subscribers.
+
+    A subscriber with limited permissions gets a redacted event. Each variant (JSON or protobuf, redacted or not) is
+    encoded only once.
+    """
     encoded: dict[tuple[MediaType, bool], bytes] = {}
     for subscriber in subscribers:
         variant = subscriber.media, subscriber.permit.is_limited
