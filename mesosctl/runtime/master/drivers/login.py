@@ -180,12 +180,12 @@ class DriverLogins:
         log.info("The framework at %s has logged in as '%s'", session.scheduler, principal)
         self._end_login(session_id, messages.AuthenticationCompletedMessage())
 
-    def _end_login(self, session_id: str, last: WireMessage | None = None) -> None:
+    def _end_login(self, session_id: str, final_message: WireMessage | None = None) -> None:
         """Forget a login in progress and close its connection. If `final_message` is given, send it first."""
         if session := self._sessions.pop(session_id, None):
             session.timeout.cancel()
-            if last is not None:
-                session.link.send(last)
+            if final_message is not None:
+                session.link.send(final_message)
             session.link.close()
 
 

@@ -206,15 +206,17 @@ class Drivers:
         if principal:
             self._end_when_revoked(link, info.name, principal)
 
-    def _end_when_revoked(self, link: Link, framework: str, principal: str) -> None:
+    def _end_when_revoked(self, link: Link, framework_name: str, principal: str) -> None:
         """Stop the driver if its principal has lost the right to run frameworks, and otherwise check again later.
 
         The checks repeat every `WATCH_SECONDS` while the link is open.
         """
         if link.is_open and self._logins.is_framework(principal):
-            asyncio.get_running_loop().call_later(WATCH_SECONDS, self._end_when_revoked, link, framework, principal)
+            asyncio.get_running_loop().call_later(
+                WATCH_SECONDS, self._end_when_revoked, link, framework_name, principal
+            )
         elif link.is_open:
-            self._close_with_error(link, framework, f"The login '{principal}' was revoked")
+            self._close_with_error(link, framework_name, f"The login '{principal}' was revoked")
 
     async def _handle_call(self, message: Incoming, call: Call) -> None:
         """Check a driver's call other than SUBSCRIBE, and pass it to the master's core.
@@ -340,8 +342,8 @@ class Drivers:
         self._error_reports.add(task)
         task.add_done_callback(self._error_reports.discard)
 
-    def _close_with_error(self, link: Link, framework: str, error: str) -> None:
-        log.warning("Refusing framework '%s' at %s: %s", framework, link.peer, error)
+    def _close_with_error(self, link: Link, framework_name: str, error: str) -> None:
+        log.warning("Refusing framework '%s' at %s: %s", framework_name, link.peer, error)
         link.send(messages.FrameworkErrorMessage(message=error))
         link.close()
 

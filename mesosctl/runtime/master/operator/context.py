@@ -47,7 +47,7 @@ class MasterContext:
         """Return a copy of this context for one request, with its caller's permissions."""
         return replace(self, permit=permit)
 
-    async def commit(self, decide: Callable[[], RegistryChange]) -> int:
+    async def commit(self, prepare_change: Callable[[], RegistryChange]) -> int:
         """Commit the change that `prepare_change` returns. Return HTTP status 200 once it is durable and in effect.
 
         Changes are made one at a time, so that `prepare_change` sees the result of all earlier changes. A change is
@@ -56,7 +56,7 @@ class MasterContext:
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         await self.changes.acquire()
         try:
-            self.master.commit(decide(), lambda: done.set_result(None))
+            self.master.commit(prepare_change(), lambda: done.set_result(None))
         except BaseException:
             self.changes.release()
             raise

@@ -147,7 +147,7 @@ async def _teardown(context: MasterContext, request: web.Request) -> int:
 
 
 async def _perform_form_operation(
-    make: Callable[[Form], Offer.Operation], context: MasterContext, request: web.Request
+    make_operation: Callable[[Form], Offer.Operation], context: MasterContext, request: web.Request
 ) -> int:
     """Perform the operation that `make_operation` builds from the request's form.
 
@@ -156,7 +156,7 @@ async def _perform_form_operation(
 
     def read(body: bytes) -> tuple[AgentID, Offer.Operation]:
         form = _parse_form(body)
-        agent_id, operation = AgentID(_require_field(form, "slaveId")), make(form)
+        agent_id, operation = AgentID(_require_field(form, "slaveId")), make_operation(form)
         check_limits(operation, context.master.state.options.limits)
         return agent_id, operation
 
