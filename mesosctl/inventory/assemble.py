@@ -1,16 +1,10 @@
 """Builds a `DeclaredCluster` from the values that were read from an inventory file.
 
-This fills in everything that depends on other keys, such as the masters' quorum, ZooKeeper ids and each host's SSH
-settings. It also adds what this machine has stored in the cluster's state folder: host keys, SSH keys, certificates and
-passwords. Problems are reported to the `SettingsReader`, which knows the line of each key, instead of being raised.
+This module fills in everything that depends on other keys, such as the masters' quorum, ZooKeeper ids and each host's
+SSH settings. It also adds the host keys, SSH keys, certificates and passwords from the cluster's *state folder* on this
+machine.
 
-Words used here:
-
-- `declared` maps the name of each host to the values that the inventory gives for it.
-- An inventory "has lists" if it gives one list of hosts for each role, instead of the mapping `hosts`.
-- A host's "entry" is the name or address by which the inventory lists it.
-- An "edition" is a numbered set of defaults for the inventory's keys. The key `defaults` holds its number.
-- The "record" is what the cluster's servers store about the cluster. This machine caches a copy.
+Problems are not raised. They are reported to the `SettingsReader`, which knows the line of each key.
 """
 
 from __future__ import annotations
@@ -37,15 +31,16 @@ HOST = "{host}"
 """The placeholder for a host's name in the path of a file that differs between hosts, such as its certificate."""
 
 _OPERATORS = ("mesos", "authentication", "operators")
-"""The key that says for which requests people and tools need a credential: "none", "changes" or "all"."""
+"""The path of the key that decides which requests to Mesos need a credential: "none", "changes" or "all"."""
 
 
 def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader) -> DeclaredCluster:
     """Return the cluster that the valid `values` of the inventory at `path` describe.
 
     The cluster is built even if some values are missing, so that the later checks can examine the rest. If `reader` has
-    recorded an error, the result must not be used for anything else.
+    recorded an error, the result must not be used for anything but those checks.
     """
+    # An inventory gives its hosts either as one list for each role (`masters`, `agents` …), or as a mapping `hosts`.
     values = dict(values)
     has_lists = spec_lists.are_used(reader)
     declared = _pop_declared_hosts(values, reader)
@@ -64,12 +59,12 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
         for key, host_values in declared.items()
     )
     hosts = _with_stored_keys(hosts, known_hosts)
-    # Hosts that SSH reaches through forwarded ports of one gateway get generated entries. Look up the host keys again,
-    # because the keys from the record are stored under the generated entries.
+    # Several hosts may share one gateway's address, each at a forwarded SSH port. Such a host gets a generated name in
+    # place of that address. Then look up the host keys again, because keys may be stored under the new name.
     hosts = _with_stored_keys(gateways.separate_forwarded_hosts(hosts), known_hosts)
     hosts = host_settings.apply_to_hosts(hosts, declared, values.pop(host_settings.KEY, {}), reader)
-    # Earlier commands have stored the address at which the other hosts reach each host (`places`). Apply these
-    # addresses first, since certificates are later compared with them.
+    # Earlier commands have looked up the IP address of each host, and stored it in `places`. Apply these addresses
+    # before loading the certificates, because the certificates are later compared with them.
     hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
     hosts = _load_certificates(hosts, values.get("mesos", Mesos()).tls, reader)
 
@@ -78,12 +73,15 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
     if "no_proxy" in values:
         values["proxy"] = _apply_top_level_no_proxy(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
+
+    # The key `defaults` has the number of an "edition": a set of default values for the inventory's keys. An inventory
+    # with role lists may omit that key, because the cluster's servers remember the number.
     omits_edition = has_lists and "defaults" not in values
     if omits_edition:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
-    # `COMPONENT_SECTIONS` lists the sections that a component declares itself (monitoring and ingress). An absent one
-    # gets its defaults.
+    # The sections `monitoring` and `ingress` are declared outside the cluster's class, and are stored in its field
+    # `own`. A section that the inventory omits gets its default values.
     component_settings = [values.pop(role, None) or section.model() for role, section in COMPONENT_SECTIONS.items()]
     cluster = DeclaredCluster(
         name=name,
@@ -111,9 +109,11 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
 
 
 def _read_cached_edition(state: ClusterState) -> int:
-    """Return the edition from this machine's copy of the record, or the first edition if there is no copy.
+    """Return the cluster's edition of the defaults, as far as this machine knows it.
 
-    The result is provisional. A command that connects to the servers reads their record again.
+    The cluster's servers store the edition in the cluster's "record", and this machine caches a copy of that record.
+    Without a copy, the first edition is assumed. The result is provisional, because a command that connects to the
+    servers reads the record again.
     """
     if not state.record.exists():
         return editions.FIRST
@@ -162,8 +162,8 @@ def _derive_cluster_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> 
 def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
-    If several clusters have this name, choose the folder that knows most of the inventory's hosts. Hosts are compared
-    by their "route", which is the address together with the way that SSH takes to it.
+    Several clusters may have the same name. In that case, choose the folder that knows most of the inventory's hosts.
+    Two networks may use the same addresses, so hosts are compared by their route, such as "10.0.0.1 via bastion".
     """
     first, *others = list_folders_named(name)
     if not others:
@@ -180,7 +180,8 @@ def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, declared: Mapping
 def _apply_top_level_no_proxy(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
     """Return the proxy settings with the top-level key `no_proxy`, which is another way to write `proxy.no_proxy`.
 
-    The reader is told that the nested keys are at the lines of the top-level ones, so that later errors point there.
+    Later checks report errors under `proxy.no_proxy`. So this function also tells the reader at which lines the
+    operator really wrote those keys.
     """
     if reader.has_value(("proxy", "no_proxy")):
         reader.complain(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
@@ -192,17 +193,20 @@ def _apply_top_level_no_proxy(proxy: Proxy, no_proxy: NoProxy, reader: SettingsR
 
 
 def _enable_dns_names(cluster: DeclaredCluster) -> DeclaredCluster:
-    """Return the cluster with its hosts marked to use DNS names, if `names` is enabled and supported."""
+    """Return the cluster with `with_names` set on every host, if the cluster gives DNS names to its apps.
+
+    That requires the inventory's section `names` to be enabled, and a distribution of Mesos that supports the feature.
+    """
     if not (cluster.names.enabled and cluster.can(Capability.NAMES)):
         return cluster
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 
 
 def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
-    """Return a cluster that has `secure: true` with its certificates, passwords and users.
+    """Add the certificates, passwords and users to a cluster that has `secure: true`, and return the new cluster.
 
     They are read from the state folder, where the certificates and passwords are called the "vault". Missing
-    certificates and passwords are generated. After an error, the cluster is returned without any.
+    certificates and passwords are generated. After an error, the cluster is returned without these additions.
     """
     # Imported only when needed, because they load OpenSSL.
     from mesosctl.security import users, vault
@@ -244,7 +248,7 @@ def _with_operators(mesos: Mesos, protected_requests: str) -> Mesos:
 
 
 def _merge_ssh_settings(shared_ssh: Ssh, host_values: dict[str, Any], reader: SettingsReader) -> Ssh:
-    """Return a host's SSH settings, which are those for all hosts, overridden by the host's own.
+    """Return a host's SSH settings: the settings for all hosts, overridden by the host's own.
 
     A user other than root uses sudo, unless the inventory says otherwise.
     """
@@ -271,6 +275,7 @@ def _with_stored_keys(hosts: tuple[Host, ...], stored: KnownHosts) -> tuple[Host
     """Return the hosts with the SSH host keys from this machine's known_hosts, unless they already have keys."""
 
     def with_keys(host: Host) -> Host:
+        # `host.entry` is the name or address by which the inventory lists the host.
         keys = () if host.host_keys else stored.lookup((host.entry, host.name), host.ssh.port)
         return replace(host, host_keys=keys) if keys else host
 
@@ -339,7 +344,8 @@ def _number_zookeeper_servers(declared: Mapping[str, dict[str, Any]]) -> dict[st
 def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
     """Return the ZooKeeper id of each host with the role zookeeper, by host name.
 
-    Either all these hosts must have a `zookeeper_id`, or none. If none has, they are numbered in order, with a warning.
+    Either all these hosts must have a `zookeeper_id`, or none of them. If no host has an id, the hosts are numbered in
+    order, with a warning.
     """
     members = [name for name, host in declared.items() if Role.ZOOKEEPER in host.get("roles", ())]
     explicit_ids = {name: declared[name]["zookeeper_id"] for name in members if "zookeeper_id" in declared[name]}
@@ -381,7 +387,7 @@ def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: Settings
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:
     """Report an error if a later release of mesosctl has converted the state folder to a new format.
 
-    Only such a release creates the file `format`, so any content is an error.
+    This release never creates the file `format`. So if that file exists, a later release must have written it.
     """
     try:
         stored = state.format.read_text(encoding="utf-8", errors="replace").strip()
@@ -406,7 +412,7 @@ def _load_known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
 
 
 def _load_ssh_keys(state: ClusterState, reader: SettingsReader) -> Keys:
-    """Read the cluster's SSH keys from its state folder. Those that `keys push` has not created yet are empty."""
+    """Read the cluster's SSH keys from its state folder. A key is empty if `mesosctl keys push` has not created it."""
     texts = {}
     for file in (state.operator_public, state.node_public, state.node_key, state.replaced_keys):
         try:

@@ -1,11 +1,13 @@
 """Finds *overrides*: settings on a host that take precedence over mesosctl's proxy settings, and differ from them.
 
-One shell script reads the configuration files of the tools (apt, git, Docker, Maven and others). Environment variables
-can be set anywhere, so a second script reads the real environment of a login shell, an SSH command and a systemd unit.
-The inventory calls these variables the tool `profile`.
+One shell script reads the configuration files of tools such as apt, git, Docker and Maven. Environment variables can be
+set in too many places for that. So a second script reads the real environments of a login shell, an SSH command and a
+systemd unit.
 
-A file with an override belongs to the operator, so it is reported and never changed. Credentials in it are compared,
-but never shown.
+The inventory's `proxy.tools` has a switch for each tool. The switch for the environment variables is called `profile`.
+
+A file with an override belongs to the operator, so mesosctl reports the file and never changes it. Credentials are
+compared, but never shown.
 """
 
 from __future__ import annotations
@@ -33,13 +35,16 @@ VARIABLE_ASSIGNMENT = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([
 APT_SETTING = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
 """Matches a proxy setting of apt, and captures the scheme and the value."""
 TOOL_LABELS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
-"""How messages call a tool, where that differs from its key in the inventory."""
+"""The names of tools in messages, where they differ from the tools' keys in the inventory."""
 ENVIRONMENT_LABELS = {"login": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
-"""How messages call each kind of environment that is examined."""
+"""The words that messages use for each kind of environment."""
 
 
 def gather(run: Run) -> dict[str, list[ProxyOverride]]:
-    """Return the overrides on each host of a run that answered, by host name."""
+    """Search the hosts that `run` is connected to, and return their overrides by host name.
+
+    Hosts that do not answer are left out.
+    """
     if not run.cluster.proxy.configured:
         return {}
     answers = ask(run, "proxy overrides", lambda host: build_program(run.cluster, host, with_environments=True))
@@ -47,9 +52,10 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
 
 
 def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
-    """Return the shell program that prints a host's other proxy settings. `root` is put before all paths.
+    """Return the shell program that prints the proxy settings which mesosctl has not written itself.
 
-    With `with_environments`, it also prints the proxy variables that shells and systemd's units really get.
+    `root` is put before all paths. With `with_environments`, the program also prints the proxy variables that shells
+    and systemd's units really get.
     """
     enabled_tools = asdict(cluster.proxy.tools)
     enabled_tools["docker"] = enabled_tools["docker"] and host.has(Role.AGENT)
@@ -69,16 +75,18 @@ def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environm
 
 
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
-    """Return the settings in a host's answer that differ from the declared proxy, at most one for each file.
+    """Return the settings on a host that differ from the inventory's proxy, at most one for each file.
 
-    The settings from configuration files come first. An environment variable follows only if the file that sets it has
-    not been reported already.
+    `answer` has the lines that the shell program printed on the host, by their first word. The settings from
+    configuration files come first. An environment variable follows only if the file that sets it has not been reported
+    already.
     """
-    # "any" is for git, whose one setting applies to all schemes.
+    # git has a single setting for all schemes. It is reported under the scheme "any".
     declared = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
 
     overrides = []
     for line in answer.all("override"):
+        # A line has the file's kind (such as `apt`), its proxy settings in base64, and its path.
         kind, content, path = line.split(" ", 2)
         for scheme, value in _parse_settings(kind, base64.b64decode(content)):
             expected = with_login(proxy, declared.get(scheme.lower()))  # the declared URL with its credentials, or ""
@@ -90,7 +98,8 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
 
     from_environments: dict[str, ProxyOverride] = {}
     for line in answer.all("environment"):
-        # The path is missing if the host could not find the file that sets the variable.
+        # A line has the kind of environment, NAME=VALUE in base64, and the path of the file that sets the variable. The
+        # path is missing if the host could not find that file.
         kind, content, path = [*line.split(" ", 2), ""][:3]
         name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
         expected = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
@@ -134,10 +143,10 @@ def _parse_daemon_json(text: str) -> list[tuple[str, str]]:
 
 
 def _find_maven_overrides(content: bytes) -> list[tuple[str, str]]:
-    """Return the scheme and the address of each proxy in Maven's settings.xml that is listed before mesosctl's.
+    """Return the scheme and the address of each proxy in Maven's settings.xml that is listed before mesosctl's proxy.
 
-    Maven uses the first proxy for a scheme. If the file has none of mesosctl's yet, nothing is an override, because
-    mesosctl will insert its own first.
+    Maven uses the first proxy for a scheme. If mesosctl has not added its proxy to the file yet, nothing counts as an
+    override, because mesosctl will insert its proxy at the top.
     """
     try:
         proxies = maven_settings.active_proxies(content)
@@ -162,7 +171,10 @@ def _describe_difference(value: str, expected: str) -> str:
 
 
 def _make_environment_override(kind: str, path: str, variable: str, difference: str) -> ProxyOverride:
-    """Return the override for a variable in an environment. `path` is the file that sets it, or "" if unknown."""
+    """Return the override for an environment variable.
+
+    `kind` is a key of `ENVIRONMENT_LABELS`. `path` is the file that sets the variable, or "" if that file is unknown.
+    """
     source = path or f"the variable {variable}"
     message = f"{source} overrides the inventory's proxy for {ENVIRONMENT_LABELS[kind]}: it sets {difference}"
 

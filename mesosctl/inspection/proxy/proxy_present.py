@@ -1,7 +1,8 @@
 """Parses the proxy settings that mesosctl last wrote to a host.
 
-Before mesosctl replaces these settings, `operations/proxy_gate.py` compares them with the inventory's. The input,
-`text`, is reported by the host: the lines of mesosctl's files that contain a proxy's address or the no_proxy list.
+Before mesosctl replaces these settings, `operations/proxy_gate.py` compares them with the inventory. Both functions get
+a `text` that the host has reported. It consists of those lines in mesosctl's configuration files that contain a proxy's
+address or the no_proxy list.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s
 
 
 def has_other_exceptions(cluster: Cluster, text: str) -> bool:
-    """Return whether these lines give login shells a no_proxy list that differs from the declared one."""
+    """Return whether `text` gives login shells a no_proxy list that differs from the inventory's list."""
     present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
     if not present:
         return False
@@ -27,7 +28,7 @@ def has_other_exceptions(cluster: Cluster, text: str) -> bool:
 
 @functools.lru_cache(maxsize=16)  # most hosts have the same settings
 def read(text: str) -> Proxy:
-    """Return the proxy addresses and credentials in these lines. The result is empty if the host has no proxy."""
+    """Return the proxy addresses and credentials in `text`. All fields are None if the host has no proxy."""
     urls: dict[str, ProxyUrl] = {}
     username = password = ""
     # Go backwards, so that the setting of the first file wins.

@@ -1,10 +1,9 @@
 """Finds out which proxy the running Mesos agents and their tasks really use.
 
-A process keeps the environment with which it was started. After the proxy has changed, agents and tasks may therefore
-still have the old variables. This module compares an agent's variables with the inventory, and a task's variables with
-those that its agent would give it now. A task is *outdated* if a restart would change its variables.
-
-A parameter called `running` is the `AgentProxy` of the task's running agent.
+A process keeps the environment that it was started with. After the proxy has changed, agents and tasks may therefore
+still have the old variables. This module compares an agent's variables with the inventory. It also compares a task's
+variables with the variables that a new task on the same agent would get. A task is *outdated* if a restart would change
+its variables.
 """
 
 from __future__ import annotations
@@ -48,7 +47,7 @@ class AgentProxy:
     """The proxy variables of a running agent, and of its tasks."""
 
     variables: Variables = field(repr=False)
-    """The variables that the fetcher and a new command task get."""
+    """The agent's own variables. The fetcher and every new task outside Docker inherit them."""
     containers: Variables = field(repr=False)
     """The variables that a new Docker task gets."""
     tasks: Sequence[TaskProxy] = ()
@@ -62,7 +61,10 @@ class OutdatedTask:
 
 
 def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
-    """Return the proxy variables of each running agent among a run's hosts, by host name."""
+    """Ask the hosts that `run` is connected to, and return the proxy variables of each running agent, by host name.
+
+    With `with_tasks`, the variables of the agents' tasks are read too.
+    """
     # The agent of Apache Mesos does not pass its environment to tasks, so no restart would change a task's proxy.
     with_tasks = with_tasks and run.cluster.can(Capability.CONTAINER_PROXY)
 
@@ -84,13 +86,14 @@ def build_program(*, with_tasks: bool = False) -> str:
 
 
 def read(answer: PrintedValues) -> AgentProxy | None:
-    """Parse a host's answer. Return None if its agent is not running."""
+    """Parse what the shell program printed on a host. Return None if the host's agent is not running."""
     if not answer.first("running"):
         return None
 
     by_task: dict[tuple[str, ...], list[Variables]] = defaultdict(list)
     for words in (line.split(" ") for line in answer.all("task")):
-        # A line begins with the kind, the app and the task. The variables follow.
+        # A line begins with the task's kind (`container` for Docker), the app's id and the task's id. The variables
+        # follow as NAME=VALUE.
         if len(words) >= 3:
             by_task[tuple(words[:3])].append(_parse_variables(words[3:]))
 
@@ -111,7 +114,10 @@ def _parse_variables(assignments: Iterable[str]) -> Variables:
 
 
 def describe_deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
-    """Yield a sentence for each way in which new tasks would not get the declared proxy. Credentials are not shown."""
+    """Yield a sentence for each way in which an agent's new tasks would not get the inventory's proxy.
+
+    The sentences show no credentials.
+    """
     declared, tools = dict(proxy_url.list_variables(cluster)), cluster.proxy.tools
     if tools.profile and (deviation := _describe_deviation(running.variables, declared)):
         yield f"the running agent gives fetches and new tasks {deviation}"
@@ -137,9 +143,10 @@ def _describe_deviation(present: Variables, declared: Variables) -> str:
 
 
 def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
-    """Return the ids of the apps and pods to which a restart would give other proxy settings.
+    """Return the ids of the apps and pods that would get different proxy settings if they were restarted.
 
-    Variables that an app's definition sets itself are ignored, so Marathon is asked for the definitions.
+    A restart does not change a variable that the app sets in its own definition. To ignore such variables, the function
+    fetches the definitions from Marathon.
     """
     suspects = [(task, running) for running in agents for task in running.tasks if _is_outdated(task, running)]
     if not suspects:
@@ -159,10 +166,11 @@ def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[
 
 
 def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]) -> list[OutdatedTask]:
-    """Return the tasks to which a restart would give another proxy or other credentials.
+    """Return the tasks that would get a different proxy or different credentials if they were restarted.
 
-    Differences in no_proxy do not count, because that list changes with every host that joins or leaves. If Marathon
-    does not answer, tasks that set the variables in their own definition are included too.
+    Differences in no_proxy do not count, because that list changes with every host that joins or leaves. Neither do
+    variables that an app sets in its own definition. But if Marathon does not answer, the definitions are unknown, and
+    those apps' tasks are returned too.
     """
     suspects = [
         (host, task, running)
@@ -189,21 +197,31 @@ def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]
 
 
 def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
-    """Return whether a task is outdated in other variables than no_proxy and `own_names`, which its app sets."""
+    """Return whether a restart would change a task's proxy variables, other than no_proxy.
+
+    The variables named in `defined_by_app` are ignored too, because the app's definition sets them.
+    """
     set_by_mesosctl = any(map(_has_mesosctl_no_proxy, task.environments))
     if not (running.variables or running.containers or set_by_mesosctl):
-        # The agent passes on no proxy, so the task's own command may have set these variables.
+        # Neither the agent nor the task shows any sign of mesosctl's proxy settings. If the task has proxy variables,
+        # its own command has probably set them.
         return False
     return _is_outdated(task, running, {*own_names, "no_proxy"})
 
 
 def _has_mesosctl_no_proxy(variables: Variables) -> bool:
-    """Return whether mesosctl has set these variables. Every no_proxy that it writes has the DNS zone of the VIPs."""
+    """Return whether mesosctl has set these variables.
+
+    mesosctl always adds the DNS zone of the apps' virtual IPs to no_proxy, so that zone serves as its signature.
+    """
     return no_proxy.ZONES[-1] in variables.get("no_proxy", "")
 
 
 def _fetch_defined_variables(apis: ClusterApis) -> dict[str, set[str]] | None:
-    """Return the names of the variables that each app and pod defines, by id, or None if Marathon does not answer."""
+    """Return the names of the variables that each app and pod sets in its definition, by id.
+
+    Returns None if Marathon does not answer.
+    """
     try:
         return {
             workload.id: _list_defined_variables(workload.spec)
@@ -230,17 +248,17 @@ def format_restart_advice(apps: Sequence[str]) -> str:
 
 
 def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
-    """Return whether a restart would change a task's proxy variables, apart from those in `own_names`.
+    """Return whether a restart would change a task's proxy variables, apart from those in `ignored_names`.
 
-    The task counts as current if at least one of its processes has the current values, because a task may change the
-    variables of its children.
+    A task may change the variables of its child processes. So the task counts as up to date if at least one of its
+    processes has the current values.
     """
     current = running.containers if task.in_docker else running.variables
     if task.in_docker and not current and not _has_mesosctl_no_proxy(task.environments[0]):
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False
 
-    # For a Docker task, an upper-case variable in its definition counts for the lower-case one too.
+    # The variables are compared by their lower-case names. If a Docker app sets HTTP_PROXY, ignore http_proxy too.
     ignored = {name.lower() if task.in_docker else name for name in own_names}
 
     def differs(environment: Variables) -> bool:

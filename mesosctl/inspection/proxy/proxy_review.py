@@ -1,8 +1,10 @@
 """Collects the results of `mesosctl proxy show` and `mesosctl proxy test`, and decides whether they pass.
 
-`SettingsReview` is the result of `proxy show`, and `RoutesReview` that of `proxy test`. Both are filled in step by
-step, so that an interrupted command still has something to show. An *override* is a setting on a host that takes
-precedence over mesosctl's and differs from it.
+`proxy show` fills in a `SettingsReview`, and `proxy test` fills in a `RoutesReview`. Their `gather` methods query the
+hosts that a `Run` is connected to. They set one field after the other, so that an interrupted command still has
+something to show.
+
+An *override* is a setting on a host that takes precedence over mesosctl's proxy settings, and differs from them.
 """
 
 from __future__ import annotations
@@ -46,7 +48,7 @@ class RoutesReview:
     """
 
     tools_and_routes: dict[str, tuple[frozenset[str], list[Route]]] = field(default_factory=dict)
-    """The names of the installed tools, and the route that each takes to each tested address."""
+    """The names of the installed tools, and each tool's route (direct or through the proxy) to each tested URL."""
     trials: dict[str, list[ProxyTrial]] = field(default_factory=dict)
     """How each proxy answered a test request."""
     overrides: dict[str, list[ProxyOverride]] = field(default_factory=dict)

@@ -1,11 +1,13 @@
 """Finds out whether each program on the hosts reaches a URL directly or through the proxy, for `proxy test`.
 
-A *probe* (`RouteProbe` in `tasks/proxy/tool.py`) is the shell code that runs one program, such as curl or apt, without
-a network. The program fails, and its error message shows which server it tried to reach. If that is not the host in the
-tested URL (the *address*), it is a proxy.
+A *probe* is the shell code that tests one program, such as curl or apt. The probe runs the program without a network.
+The program fails, and its error message shows which server it tried to reach. Any server other than the URL's own host
+must be a proxy. The code calls the tested URL an *address*.
 
-A `Way` is "direct" or "through the proxy". Each result is a `Route`, which has both the way that the program took and
-the way that the inventory declares.
+Each result is a `Route`. It has the `Way` (direct or through the proxy) that the program took, and the way that the
+program should take according to the inventory.
+
+A `ProxyTool` stands for one key in the inventory's `proxy.tools`, and can have probes for several programs.
 """
 
 from __future__ import annotations
@@ -34,7 +36,10 @@ EXTERNAL_URLS = ("http://example.com/", "https://example.com/")
 DEFAULT_PORTS = {"http": 80, "https": 443, "git": 9418}
 
 PROXY_MESSAGE = re.compile(r"(?:Could not resolve proxy:|Failed to connect to \S+ over proxy) (?P<host>\S+)")
-"""Messages of libcurl that name the proxy. In libcurl 8.23, the address before `over proxy` may be the target's."""
+"""Matches the messages of libcurl that name the proxy.
+
+The host is taken from after `over proxy`, because libcurl 8.23 may print the target's address before those words.
+"""
 SERVER_MESSAGES = (
     re.compile(r"Could not resolve host: (?P<host>\S+)"),
     re.compile(r"Failed to connect to (?P<host>\S+)(?: port |:)(?P<port>\d+)\b(?!:)"),
@@ -44,7 +49,7 @@ SERVER_MESSAGES = (
     re.compile(r"(?:resolving|trying) (?P<host>\S+):(?P<port>\d+)\.\.\."),
     re.compile(r"connect(?:ion)? to (?P<host>\S+):(?P<port>\d+) \("),
 )
-"""Messages of curl, git and dnf (libcurl), wget, apt, and wget2 that name the address they connect to."""
+"""Match the messages in which curl, git, dnf, wget, apt and wget2 name the server that they connect to."""
 
 
 class Way(StrEnum):
@@ -58,21 +63,22 @@ class Way(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Route:
-    """The way that a tool takes to an address."""
+    """The way that one program takes to one address."""
 
     tool: str
+    """The name of the program, such as `wget`."""
     address: str
     way: Way
     via: str = ""
-    """The proxy's host and port, if the route uses one; for git:// the command."""
+    """The proxy's host and port, if the route uses a proxy. For git://, it is the proxy command that git runs."""
     declared: Way | None = None
-    """The declared route, or None if the inventory does not declare one."""
+    """The way that the inventory requires, or None if either way is acceptable."""
     excuse: str = ""
-    """Why the tool cannot be configured for the declared route."""
+    """Why the program cannot be configured to take the required way, or "" if it can."""
 
     @property
     def wrong(self) -> bool:
-        """Whether the route differs from the declared one without an excuse."""
+        """Whether the program takes another way than the required one, although it could be configured correctly."""
         return self.declared is not None and self.way not in (self.declared, Way.UNKNOWN) and not self.excuse
 
 
@@ -89,14 +95,14 @@ def list_default_addresses(cluster: Cluster) -> list[str]:
 
 
 def list_probes() -> list[RouteProbe]:
-    """Return the probes of all tools, in the order of their columns."""
+    """Return the probes of all tools, in the order of the columns in the output of `proxy test`."""
     return sorted((probe for tool in TOOLS for probe in tool.probes), key=lambda probe: probe.position)
 
 
 def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], list[Route]]]:
-    """Return the programs that each host has, and the route that each program takes to each address.
+    """Return, by host name, the programs that are installed there, and each program's route to each URL.
 
-    Addresses with http:// are tried with git:// as well.
+    Each http:// URL is also tried with the scheme git://.
     """
     web = [address for address in urls if not address.startswith("git://")]
     git = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
@@ -112,7 +118,7 @@ def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], lis
 
 
 def build_program(web: Sequence[str], git: Sequence[str]) -> str:
-    """Return the shell program that tries the http(s):// addresses in `web` and the git:// addresses in `git`."""
+    """Return the shell script that runs all probes on a host, with these http(s):// and git:// URLs."""
     probes = list_probes()
     variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
     parts = [
@@ -126,10 +132,13 @@ def build_program(web: Sequence[str], git: Sequence[str]) -> str:
 
 
 def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
-    """Return the end of the shell program: it reports which programs are installed, and then starts their probes.
+    """Return the last lines of the shell script, which report the installed programs and then start their probes.
 
-    The shell function `has` tests whether a command is installed, `beside` runs a function in the background, and
-    `tell` reports a value. A probe that has no `call` statement defines the function `try_COMMAND` instead.
+    The lines use three shell functions. `has` tests whether a command is installed, `beside` runs a function in the
+    background, and `tell` prints a value for mesosctl.
+
+    A probe is started by the shell statement in its field `call`. If that field is empty, the probe defines a shell
+    function such as `try_curl`, which is called for each address.
     """
     commands = dict.fromkeys(probe.command for probe in probes if not _has_path(probe))
     commands_without_call = [probe.command for probe in probes if not probe.call]
@@ -143,7 +152,8 @@ def _build_main_lines(probes: Sequence[RouteProbe]) -> list[str]:
         '\tif has $_tool; then tell tool "$_tool"; fi',
         "done",
         *(_run_if_installed(probe, f"tell tool {probe.name}") for probe in probes if _has_path(probe)),
-        # A host that cannot cut a program off from the network runs none, because it might reach the address.
+        # The programs run in an empty network namespace. If the host cannot create such a namespace, they are not run
+        # at all, because they might really connect to the address.
         "if unshare -n true 2>/dev/null; then",
         "\t_number=0",
         "\tfor _address in $addresses; do",
@@ -171,9 +181,10 @@ def _run_if_installed(probe: RouteProbe, statement: str) -> str:
 
 
 def _find_installed(answer: PrintedValues) -> frozenset[str]:
-    """Return the names of the probes whose programs a host has.
+    """Return the names of the probes whose programs are installed on a host.
 
-    The host reports a probe's command, or the probe's name if the command is a path.
+    `answer` has the lines that the script printed. The script reports an installed program by its command, or by the
+    probe's name if the command is a path.
     """
     reported = {word for word, _ in answer.pairs("tool")}
     return frozenset(probe.name for probe in list_probes() if probe.command in reported or probe.name in reported)
@@ -182,7 +193,7 @@ def _find_installed(answer: PrintedValues) -> frozenset[str]:
 def read(
     cluster: Cluster, host: Host, answer: PrintedValues, web: Sequence[str], git: Sequence[str]
 ) -> Iterator[Route]:
-    """Yield the routes in a host's answer, each with its declared way."""
+    """Yield the route of each installed program to each address, from the lines that the script printed on a host."""
     messages: dict[tuple[str, str], list[str]] = {}
     # Each of these lines has a probe's name, an address, and one line of the program's output.
     for line in answer.all("saw"):
@@ -209,6 +220,7 @@ def read(
 def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: str) -> Way | None:
     """Return the way that a probe's program should take to an address, or None if the inventory leaves it open."""
     tool, probe = _find_probe(probe_name)
+    # A program that mesosctl does not configure may still get the proxy from a login shell's variables.
     inherits_proxy = probe.reads_variables and shells.TOOL.is_configured_on(cluster, host)
     if not (tool.is_configured_on(cluster, host) or inherits_proxy):
         return Way.DIRECT
@@ -216,7 +228,8 @@ def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: st
     proxy, parts = cluster.proxy, urlsplit(address)
     if no_proxy.covers(cluster, parts.hostname or ""):
         return Way.DIRECT
-    # The built-in exceptions, such as the cloud's metadata address, are binding only for some programs.
+    # mesosctl adds some entries to no_proxy by itself, such as the cloud's metadata address. Only some programs must
+    # bypass the proxy for those entries. For the other programs, either way is acceptable.
     if no_proxy.is_built_in(cluster, parts.hostname or ""):
         return Way.DIRECT if probe.obeys_built_in_exceptions else None
 
@@ -229,8 +242,9 @@ def _find_probe(name: str) -> tuple[ProxyTool, RouteProbe]:
 
 
 def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
-    """Return the way and the proxy for a result of `RouteProbe.find_proxy`: a proxy, "" for none, or None if
-    unknown.
+    """Return the way and the proxy's address for a result of `RouteProbe.find_proxy`.
+
+    That result is the proxy's address, or "" if the program uses no proxy, or None if the settings do not show it.
     """
     if proxy is None:
         return Way.UNKNOWN, ""
@@ -238,7 +252,7 @@ def _classify_proxy(proxy: str | None) -> tuple[Way, str]:
 
 
 def infer_way(address: str, lines: Sequence[str]) -> tuple[Way, str]:
-    """Return the way to an address, and the proxy or "", as shown by a program's messages in `lines`."""
+    """Return the way that a program took to an address, and the proxy or "". `lines` is the program's output."""
     parts = urlsplit(address)
     target = (parts.hostname or "", parts.port or DEFAULT_PORTS.get(parts.scheme, 0))
 
@@ -271,7 +285,10 @@ def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
 
 
 def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
-    """Return the way and the proxy, given the server that a message names. Any server but the target is a proxy."""
+    """Return the way and the proxy, given the host and port that a program's error message names.
+
+    Any server other than the target is a proxy.
+    """
     target_host, target_port = target
     host = (named["host"] or "").strip("[]")
     port = int(named.get("port") or 0)  # 0 if the message has no port
@@ -283,7 +300,7 @@ def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None
 def _find_git_way(host: str, lines: Sequence[str]) -> tuple[Way, str]:
     """Return the way and the proxy command for a git:// address.
 
-    The way is a proxy if git's trace shows that it ran a command of core.gitProxy.
+    git reaches a proxy by running the command in its setting core.gitProxy, and its trace then shows that command.
     """
     for line in lines:
         if match := re.search(rf"run_command: (\S+) '?{re.escape(host)}'? \d+", line):

@@ -1,8 +1,10 @@
 """Reads the proxy settings that are in force on the hosts, and compares them with the inventory, for `proxy show`.
 
-Each tool, such as apt or git, has a `SettingsReader` (`tasks/proxy/tool.py`). It supplies the shell code that prints
-the tool's settings, and computes the values that they should have. Credentials never appear in the results: an address
-has `***` in their place.
+Each program, such as apt or git, has a `SettingsReader`. The reader supplies the shell code that prints the program's
+settings. It also computes the *declared* values, which the settings should have according to the inventory. A
+`ProxyTool` stands for one key in the inventory's `proxy.tools`, and can have several readers.
+
+Credentials never appear in the results. A proxy's address has `***` in their place.
 """
 
 from __future__ import annotations
@@ -34,7 +36,10 @@ class ToolSetting:
     declared: str
     """The declared value, "" if none is declared."""
     waits_for_restart: bool = False
-    """Whether the tool's file is correct, and the running tool merely has an older list of the cluster's hosts."""
+    """Whether the value differs only because the tool has not been restarted yet.
+
+    The tool's file is correct, but the running tool still has an older list of the cluster's hosts in its no_proxy.
+    """
 
     @property
     def as_declared(self) -> bool:
@@ -42,9 +47,9 @@ class ToolSetting:
 
 
 def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
-    """Return the settings on each host of a run, except those of programs that are not installed.
+    """Ask the hosts that `run` is connected to, and return the settings of their installed programs, by host name.
 
-    `agents` has the proxy variables of the running Mesos agents, which are added to their hosts' settings.
+    `agents` has the proxy variables of the running Mesos agents, by host name. These variables are added to the result.
     """
     text = build_program()
     answers = ask(
@@ -58,7 +63,7 @@ def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSet
 
 
 def build_program() -> str:
-    """Return the shell program that prints the settings of every tool on a host."""
+    """Return the shell script that prints the proxy settings of every program on a host."""
     readers = [reader for _, reader in _list_readers()]
     parts = [
         render_script("inspection/proxy/proxy_env.sh", {"home": "/root"}),
@@ -70,7 +75,7 @@ def build_program() -> str:
 
 
 def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
-    """Return the settings in a host's answer, each with its declared value."""
+    """Return a host's settings, each with its declared value. `answer` has the lines that the script printed there."""
     # The proxy settings in mesosctl's own files on the host.
     files = proxy_facts.read(answer)
     installed = {name for name, _ in answer.pairs("tool")}
@@ -93,7 +98,7 @@ def _parse_present_settings(reader: SettingsReader, answer: PrintedValues) -> di
     """Return the values that a host has reported for one program, by key."""
     present = {}
     for line in answer.all("setting"):
-        # The value may be missing.
+        # A line has the program's name, the key and the value. The value may be missing.
         name, key, value = [*line.split(" ", 2), ""][:3]
         if name == reader.name:
             present[key] = value.strip()
@@ -127,7 +132,8 @@ def _normalize_value(value: str, *, is_unordered: bool) -> str:
 
 
 def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
-    """Yield the settings that a running agent gives to new tasks."""
+    """Yield the variables that a running Mesos agent gives to new tasks, each with its declared value."""
+    # The switch `profile` covers the agent's own variables, and `containers` the variables of Docker tasks.
     tools = cluster.proxy.tools
     for tool, is_on, present in (
         ("agent", tools.profile, running.variables),

@@ -2,8 +2,8 @@
 
 The test, called a *trial* in the code, does not depend on the proxy settings that the hosts have now. Each host asks
 the proxy for a name that cannot exist (RFC 2606). So no request goes beyond the proxy and its name server, and the test
-needs no internet. Every answer comes from the proxy itself, and even an error page shows that it has accepted the
-credentials.
+needs no internet. Every answer comes from the proxy itself. Even a page such as "host not found" shows that the proxy
+has accepted the credentials.
 """
 
 from __future__ import annotations
@@ -23,19 +23,22 @@ from mesosctl.tasks.common.proxy_url import format_login
 TEST_HOST_NAME = "mesosctl.invalid"
 TIMEOUT_SECONDS = 15
 DOWNLOAD_FAILURES = ("package-download", "package-unknown")
-"""The ids of those failures of a package installation that may really be due to a proxy refusing the credentials."""
+"""A package installation that fails with one of these error ids may really have been refused by the proxy."""
 ADD_LOGIN_ADVICE = (
     "add the login to the inventory, as in: proxy: {http: URL, https: URL, username: NAME, password: env:VARIABLE}"
 )
-"""This advice shows the whole section, because the README's short form `proxy: URL` has no place for more keys."""
+"""The advice shows the whole section, because the inventory may have the short form `proxy: URL`.
+
+That form has no place for more keys.
+"""
 
 
 def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
     """Test the proxy from the hosts, and return the results by host name.
 
-    One host goes first. The others follow only if its credentials were not refused, because a wrong password from
-    hundreds of hosts would lock the account. By default, the inventory's proxy is tested from all reachable hosts of
-    the run.
+    One host goes first. If the proxy refuses the credentials there, the other hosts do not try, because a wrong
+    password from hundreds of hosts would lock the account. By default, the inventory's proxy is tested from all
+    reachable hosts of `run`.
     """
     proxy = proxy or run.cluster.proxy
     if not proxy.configured:
@@ -77,9 +80,10 @@ def build_program(proxy: Proxy) -> str:
 
 
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
-    """Parse a host's answer, and return one result for each proxy address.
+    """Parse what the shell program printed on a host, and return one result for each proxy address.
 
-    If a proxy got two requests, the result that comes first in `TrialResult` counts.
+    A proxy may have got two requests, with different results. The result that is listed first in the enum `TrialResult`
+    then counts, so a refusal is never hidden.
     """
     urls = _list_distinct_urls(proxy)
     order = list(TrialResult)
@@ -95,9 +99,10 @@ def _list_distinct_urls(proxy: Proxy) -> list[ProxyUrl]:
 
 
 def _build_requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
-    """Return the HTTP requests to send to the proxy at `url`: a GET, a CONNECT, or both, depending on its use.
+    """Return the HTTP requests to send to the proxy at `url`.
 
-    Proxies have separate rules for plain requests and for tunnels.
+    The proxy for http or ftp gets a GET, and the proxy for https gets a CONNECT. A proxy that serves both purposes gets
+    both, because proxies have separate rules for plain requests and for tunnels.
     """
     headers = "User-Agent: mesosctl\r\nConnection: close\r\n"
     if proxy.username:
@@ -116,8 +121,11 @@ def _build_requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
 def _interpret_status(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
     """Turn the outcome of one request into a result, with a message and a fix.
 
-    `status` is an HTTP status, `missing` or `error`. `detail` is accordingly the authentication methods that the proxy
-    offers, the program that the host lacks, or the error.
+    The meaning of `detail` depends on `status`:
+
+    - an HTTP status: `detail` lists the authentication methods that the proxy offers;
+    - `missing`: the request was not sent, and `detail` is the program that the host lacks;
+    - `error`: the connection failed, and `detail` is the error message.
     """
     fix = ""
     match status:
