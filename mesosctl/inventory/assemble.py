@@ -42,27 +42,29 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     """
     # An inventory gives its hosts either as one list for each role (`masters`, `agents` …), or as a mapping `hosts`.
     values = dict(values)
-    has_lists = spec_lists.are_used(reader)
-    declared = _pop_declared_hosts(values, reader)
-    name = values.pop("name", None) or _derive_cluster_name(path, declared)
+    has_role_lists = spec_lists.are_used(reader)
+    values_by_host = _pop_declared_hosts(values, reader)
+    name = values.pop("name", None) or _derive_cluster_name(path, values_by_host)
     ssh = values.pop("ssh", Ssh())
-    zookeeper_ids = _number_zookeeper_servers(declared) if has_lists else _read_zookeeper_ids(declared, reader)
+    zookeeper_ids = (
+        _number_zookeeper_servers(values_by_host) if has_role_lists else _read_zookeeper_ids(values_by_host, reader)
+    )
 
     # Find the cluster's state folder on this machine.
-    folder = _find_state_folder(name, path, ssh, declared)
+    folder = _find_state_folder(name, path, ssh, values_by_host)
     _check_format(ClusterState(folder), reader)
     known_hosts = _load_known_hosts(folder, reader)
 
     # Build the hosts.
     hosts = tuple(
         _build_host(key, host_values, _merge_ssh_settings(ssh, host_values, reader), zookeeper_ids.get(key))
-        for key, host_values in declared.items()
+        for key, host_values in values_by_host.items()
     )
     hosts = _with_stored_keys(hosts, known_hosts)
     # Several hosts may share one gateway's address, each at a forwarded SSH port. Such a host gets a generated name in
     # place of that address. Then look up the host keys again, because keys may be stored under the new name.
     hosts = _with_stored_keys(gateways.separate_forwarded_hosts(hosts), known_hosts)
-    hosts = host_settings.apply_to_hosts(hosts, declared, values.pop(host_settings.KEY, {}), reader)
+    hosts = host_settings.apply_to_hosts(hosts, values_by_host, values.pop(host_settings.KEY, {}), reader)
     # Earlier commands have looked up the IP address of each host, and stored it in `places`. Apply these addresses
     # before loading the certificates, because the certificates are later compared with them.
     hosts = learned.apply_addresses(hosts, learned.read(ClusterState(folder)).places)
@@ -76,7 +78,7 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
 
     # The key `defaults` has the number of an "edition": a set of default values for the inventory's keys. An inventory
     # with role lists may omit that key, because the cluster's servers remember the number.
-    omits_edition = has_lists and "defaults" not in values
+    omits_edition = has_role_lists and "defaults" not in values
     if omits_edition:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
@@ -86,7 +88,7 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     cluster = DeclaredCluster(
         name=name,
         origins=Origins(
-            has_lists=has_lists,
+            has_lists=has_role_lists,
             is_unnamed=not reader.has_value(("name",)),
             omits_selinux="selinux" not in values,
             omits_edition=omits_edition,
@@ -146,20 +148,20 @@ def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mappi
     return by_name
 
 
-def _derive_cluster_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str:
+def _derive_cluster_name(path: Path, values_by_host: Mapping[str, dict[str, Any]]) -> str:
     """Return a name for a cluster whose inventory has none, derived from the file's path and the masters."""
     # Imported only when needed, because it loads OpenSSL.
     from mesosctl.inventory.unnamed import derive_provisional_name
 
     masters = (
         host_values.get("address", name)
-        for name, host_values in declared.items()
+        for name, host_values in values_by_host.items()
         if Role.MASTER in host_values.get("roles", ())
     )
     return derive_provisional_name(path, masters)
 
 
-def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, declared: Mapping[str, dict[str, Any]]) -> Path:
+def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, values_by_host: Mapping[str, dict[str, Any]]) -> Path:
     """Return the folder in which this machine keeps the cluster's state.
 
     Several clusters may have the same name. In that case, choose the folder that knows most of the inventory's hosts.
@@ -171,7 +173,7 @@ def _find_state_folder(name: str, path: Path, shared_ssh: Ssh, declared: Mapping
     from mesosctl.model.record import find_likeliest_folder
 
     routes: set[str] = set()
-    for host, host_values in declared.items():
+    for host, host_values in values_by_host.items():
         ssh = replace(shared_ssh, **host_values.get("ssh", {}))
         routes.add(format_route(host_values.get("address", host), ssh.address, ssh.jump))
     return find_likeliest_folder(name, routes, path).folder
@@ -332,24 +334,26 @@ def _complete_mesos_settings(mesos: Mesos, cluster_name: str, hosts: tuple[Host,
     return replace(mesos, cluster=mesos.cluster or cluster_name, quorum=quorum)
 
 
-def _number_zookeeper_servers(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
+def _number_zookeeper_servers(values_by_host: Mapping[str, dict[str, Any]]) -> dict[str, int]:
     """Return ZooKeeper ids by host name, in the order of the hosts, as a new ensemble would get them.
 
     These ids are provisional. A command that connects to the hosts uses the ids that are stored on the hosts.
     """
-    members = [name for name, host_values in declared.items() if Role.ZOOKEEPER in host_values.get("roles", ())]
+    members = [name for name, host_values in values_by_host.items() if Role.ZOOKEEPER in host_values.get("roles", ())]
     return {name: number for number, name in enumerate(members, 1)}
 
 
-def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
+def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
     """Return the ZooKeeper id of each host with the role zookeeper, by host name.
 
     Either all these hosts must have a `zookeeper_id`, or none of them. If no host has an id, the hosts are numbered in
     order, with a warning.
     """
-    members = [name for name, host in declared.items() if Role.ZOOKEEPER in host.get("roles", ())]
-    explicit_ids = {name: declared[name]["zookeeper_id"] for name in members if "zookeeper_id" in declared[name]}
-    for name, host in declared.items():
+    members = [name for name, host in values_by_host.items() if Role.ZOOKEEPER in host.get("roles", ())]
+    explicit_ids = {
+        name: values_by_host[name]["zookeeper_id"] for name in members if "zookeeper_id" in values_by_host[name]
+    }
+    for name, host in values_by_host.items():
         if "zookeeper_id" in host and name not in members:
             reader.complain(
                 ("hosts", name, "zookeeper_id"),
@@ -381,7 +385,7 @@ def _read_zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: Settings
             severity=Severity.WARNING,
             expected=f"an explicit zookeeper_id for every host ({numbers}{', …' if len(members) > 5 else ''})",
         )
-    return _number_zookeeper_servers(declared)
+    return _number_zookeeper_servers(values_by_host)
 
 
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:

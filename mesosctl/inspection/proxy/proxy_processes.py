@@ -71,7 +71,9 @@ def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
     hosts = [host for host in run.alive if host.has(Role.AGENT)]
     program = build_program(with_tasks=with_tasks)
     answers = ask(run, "proxy of the agents", lambda host: program, hosts=hosts)
-    return {host.name: running for host in hosts if host.name in answers and (running := read(answers[host.name]))}
+    return {
+        host.name: agent_proxy for host in hosts if host.name in answers and (agent_proxy := read(answers[host.name]))
+    }
 
 
 def build_program(*, with_tasks: bool = False) -> str:
@@ -113,15 +115,15 @@ def _parse_variables(assignments: Iterable[str]) -> Variables:
     return {name: value.replace(" ", "") for name, _, value in pairs}
 
 
-def describe_deviations(cluster: Cluster, running: AgentProxy) -> Iterator[str]:
+def describe_deviations(cluster: Cluster, agent_proxy: AgentProxy) -> Iterator[str]:
     """Yield a sentence for each way in which an agent's new tasks would not get the inventory's proxy.
 
     The sentences show no credentials.
     """
     declared, tools = dict(proxy_url.list_variables(cluster)), cluster.proxy.tools
-    if tools.profile and (deviation := _describe_deviation(running.variables, declared)):
+    if tools.profile and (deviation := _describe_deviation(agent_proxy.variables, declared)):
         yield f"the running agent gives fetches and new tasks {deviation}"
-    if tools.containers and (deviation := _describe_deviation(running.containers, declared)):
+    if tools.containers and (deviation := _describe_deviation(agent_proxy.containers, declared)):
         yield f"the running agent gives new Docker tasks {deviation}"
 
 
@@ -148,19 +150,21 @@ def find_outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[
     A restart does not change a variable that the app sets in its own definition. To ignore such variables, the function
     fetches the definitions from Marathon.
     """
-    suspects = [(task, running) for running in agents for task in running.tasks if _is_outdated(task, running)]
+    suspects = [
+        (task, agent_proxy) for agent_proxy in agents for task in agent_proxy.tasks if _is_outdated(task, agent_proxy)
+    ]
     if not suspects:
         return []
 
-    own_variables = _fetch_defined_variables(apis)
-    if own_variables is None:
+    defined_by_app = _fetch_defined_variables(apis)
+    if defined_by_app is None:
         # Marathon does not answer. It is better to list one app too many than to miss one.
         return sorted({printable(task.app) for task, _ in suspects})
     return sorted(
         {
             task.app
-            for task, running in suspects
-            if task.app in own_variables and _is_outdated(task, running, own_variables[task.app])
+            for task, agent_proxy in suspects
+            if task.app in defined_by_app and _is_outdated(task, agent_proxy, defined_by_app[task.app])
         }
     )
 
@@ -173,40 +177,40 @@ def find_tasks_with_old_proxy(cluster: Cluster, agents: Mapping[str, AgentProxy]
     those apps' tasks are returned too.
     """
     suspects = [
-        (host, task, running)
-        for host, running in agents.items()
-        for task in running.tasks
-        if _has_old_proxy(task, running)
+        (host, task, agent_proxy)
+        for host, agent_proxy in agents.items()
+        for task in agent_proxy.tasks
+        if _has_old_proxy(task, agent_proxy)
     ]
     if not suspects:
         return []
 
     with closing(ClusterApis(cluster, via_ssh=True)) as apis:
-        own_variables = _fetch_defined_variables(apis)
+        defined_by_app = _fetch_defined_variables(apis)
 
     outdated: list[OutdatedTask] = []
-    for host, task, running in suspects:
-        if own_variables is not None:
+    for host, task, agent_proxy in suspects:
+        if defined_by_app is not None:
             # Skip the task if its app no longer exists, or if it differs only in variables that the app sets itself.
-            if task.app not in own_variables:
+            if task.app not in defined_by_app:
                 continue
-            if not _has_old_proxy(task, running, own_variables[task.app]):
+            if not _has_old_proxy(task, agent_proxy, defined_by_app[task.app]):
                 continue
         outdated.append(OutdatedTask(app=printable(task.app), task=printable(task.id), host=host))
     return sorted(outdated)
 
 
-def _has_old_proxy(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
+def _has_old_proxy(task: TaskProxy, agent_proxy: AgentProxy, defined_by_app: Iterable[str] = ()) -> bool:
     """Return whether a restart would change a task's proxy variables, other than no_proxy.
 
     The variables named in `defined_by_app` are ignored too, because the app's definition sets them.
     """
     set_by_mesosctl = any(map(_has_mesosctl_no_proxy, task.environments))
-    if not (running.variables or running.containers or set_by_mesosctl):
+    if not (agent_proxy.variables or agent_proxy.containers or set_by_mesosctl):
         # Neither the agent nor the task shows any sign of mesosctl's proxy settings. If the task has proxy variables,
         # its own command has probably set them.
         return False
-    return _is_outdated(task, running, {*own_names, "no_proxy"})
+    return _is_outdated(task, agent_proxy, {*defined_by_app, "no_proxy"})
 
 
 def _has_mesosctl_no_proxy(variables: Variables) -> bool:
@@ -247,19 +251,19 @@ def format_restart_advice(apps: Sequence[str]) -> str:
     )
 
 
-def _is_outdated(task: TaskProxy, running: AgentProxy, own_names: Iterable[str] = ()) -> bool:
+def _is_outdated(task: TaskProxy, agent_proxy: AgentProxy, ignored_names: Iterable[str] = ()) -> bool:
     """Return whether a restart would change a task's proxy variables, apart from those in `ignored_names`.
 
     A task may change the variables of its child processes. So the task counts as up to date if at least one of its
     processes has the current values.
     """
-    current = running.containers if task.in_docker else running.variables
+    current = agent_proxy.containers if task.in_docker else agent_proxy.variables
     if task.in_docker and not current and not _has_mesosctl_no_proxy(task.environments[0]):
         # mesosctl has not set the container's variables. They come from its image or its definition.
         return False
 
     # The variables are compared by their lower-case names. If a Docker app sets HTTP_PROXY, ignore http_proxy too.
-    ignored = {name.lower() if task.in_docker else name for name in own_names}
+    ignored = {name.lower() if task.in_docker else name for name in ignored_names}
 
     def differs(environment: Variables) -> bool:
         return any(environment.get(name) != current.get(name) for name in {*environment, *current} - ignored)

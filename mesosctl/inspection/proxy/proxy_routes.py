@@ -104,23 +104,26 @@ def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], lis
 
     Each http:// URL is also tried with the scheme git://.
     """
-    web = [address for address in urls if not address.startswith("git://")]
-    git = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
-    git = list(dict.fromkeys(git))
+    web_urls = [address for address in urls if not address.startswith("git://")]
+    git_urls = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
+    git_urls = list(dict.fromkeys(git_urls))
 
-    text = build_program(web, git)
-    answers = ask(run, "proxy test", lambda host: text)
+    script = build_program(web_urls, git_urls)
+    answers = ask(run, "proxy test", lambda host: script)
     return {
-        host.name: (_find_installed(answers[host.name]), list(read(run.cluster, host, answers[host.name], web, git)))
+        host.name: (
+            _find_installed(answers[host.name]),
+            list(read(run.cluster, host, answers[host.name], web_urls, git_urls)),
+        )
         for host in run.hosts
         if host.name in answers
     }
 
 
-def build_program(web: Sequence[str], git: Sequence[str]) -> str:
+def build_program(web_urls: Sequence[str], git_urls: Sequence[str]) -> str:
     """Return the shell script that runs all probes on a host, with these http(s):// and git:// URLs."""
     probes = list_probes()
-    variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
+    variables = {"home": "/root", "addresses": " ".join(web_urls), "git_addresses": " ".join(git_urls)}
     parts = [
         render_script("inspection/proxy/proxy_env.sh", variables),
         render_script("inspection/proxy/proxy_routes.sh", {}),
@@ -191,7 +194,7 @@ def _find_installed(answer: PrintedValues) -> frozenset[str]:
 
 
 def read(
-    cluster: Cluster, host: Host, answer: PrintedValues, web: Sequence[str], git: Sequence[str]
+    cluster: Cluster, host: Host, answer: PrintedValues, web_urls: Sequence[str], git_urls: Sequence[str]
 ) -> Iterator[Route]:
     """Yield the route of each installed program to each address, from the lines that the script printed on a host."""
     messages: dict[tuple[str, str], list[str]] = {}
@@ -204,16 +207,16 @@ def read(
     for probe in list_probes():
         if probe.name not in installed:
             continue
-        for address in git if probe.speaks_git else web:
+        for address in git_urls if probe.speaks_git else web_urls:
             if probe.find_proxy:  # This program is not run. Its proxy follows from its settings.
                 way, via = _classify_proxy(probe.find_proxy(answer, address))
             else:
-                # The probe named `git://` runs git too, so its messages are reported under `git`.
+                # The probe named `git://` runs git too, so its messages are reported under `git_urls`.
                 way, via = infer_way(address, messages.get((probe.name.removesuffix("://"), address), []))
 
             declared = find_declared_way(cluster, host, probe.name, address)
-            misses_exception = way is Way.PROXY and declared is Way.DIRECT
-            excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if misses_exception else ""
+            should_bypass_proxy = way is Way.PROXY and declared is Way.DIRECT
+            excuse = probe.find_excuse(cluster, urlsplit(address).hostname or "") if should_bypass_proxy else ""
             yield Route(tool=probe.name, address=address, way=way, via=via, declared=declared, excuse=excuse)
 
 
@@ -284,14 +287,14 @@ def _find_stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
     return None
 
 
-def _compare_with_target(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:
+def _compare_with_target(target: tuple[str, int], named_server: Mapping[str, str | None]) -> tuple[Way, str]:
     """Return the way and the proxy, given the host and port that a program's error message names.
 
     Any server other than the target is a proxy.
     """
     target_host, target_port = target
-    host = (named["host"] or "").strip("[]")
-    port = int(named.get("port") or 0)  # 0 if the message has no port
+    host = (named_server["host"] or "").strip("[]")
+    port = int(named_server.get("port") or 0)  # 0 if the message has no port
     if host.lower() == target_host and port in (0, target_port):
         return Way.DIRECT, ""
     return Way.PROXY, f"{bracket_ipv6(host)}:{port}" if port else host

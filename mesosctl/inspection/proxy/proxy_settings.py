@@ -131,13 +131,13 @@ def _normalize_value(value: str, *, is_unordered: bool) -> str:
     return " ".join(sorted(value.split())) if is_unordered else value
 
 
-def _compare_agent_settings(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
+def _compare_agent_settings(cluster: Cluster, agent_proxy: AgentProxy) -> Iterator[ToolSetting]:
     """Yield the variables that a running Mesos agent gives to new tasks, each with its declared value."""
     # The switch `profile` covers the agent's own variables, and `containers` the variables of Docker tasks.
     tools = cluster.proxy.tools
     for tool, is_on, present in (
-        ("agent", tools.profile, running.variables),
-        ("containers", tools.containers, running.containers),
+        ("agent", tools.profile, agent_proxy.variables),
+        ("containers", tools.containers, agent_proxy.containers),
     ):
         declared = dict(proxy_url.list_variables(cluster)) if is_on else {}
 
