@@ -1,8 +1,11 @@
-"""The commands `bootstrap`, `plan` and `reset`, which apply, show and undo all stages of an installation.
+"""The commands `bootstrap`, `plan` and `reset`.
 
-Each command turns its options into an operation and a view, and passes both to `Session.perform` (`cli/session.py`,
-which also explains errors and Ctrl-C). The operation `Bootstrap` (`operations/setup/bootstrap.py`) decides what happens
-on the hosts. `BootstrapView` below only prints. The docstring of a command is its text for --help.
+`bootstrap` installs and configures the cluster that the inventory file declares. `plan` only shows what `bootstrap`
+would change, and `reset` undoes the installation.
+
+Each command creates an operation, such as `Bootstrap`, which decides what happens on the hosts. It also creates a view,
+such as `BootstrapView` below, which only prints. `Session.perform` then has the operation make a plan, shows the plan,
+asks for confirmation, and applies it. The docstring of a command is its text for --help.
 """
 
 from __future__ import annotations
@@ -70,9 +73,11 @@ def bootstrap(
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
 
-    # Only a person can vouch for the SSH key of a new host. A run with --yes or --dry-run refuses such a host.
+    # The operator must confirm the SSH key of each new host. With --yes or --dry-run nobody is asked, so connecting to
+    # such a host fails later.
     is_interactive = not (yes or dry_run)
     if is_interactive:
+        # Fail now if nobody is at the terminal.
         require_operator()
         _trust_new_hosts(session)
 
@@ -99,8 +104,8 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
 def _trust_new_hosts(session: Session) -> None:
     """Show the fingerprints of the hosts whose SSH keys are unknown, and store the keys if the operator agrees.
 
-    A key that has changed is never offered here. A host with such a key is refused until `hosts trust --replace` is
-    run.
+    This never replaces a stored key. If a host's key has changed, mesosctl refuses to connect until the operator runs
+    `hosts trust --replace`.
     """
     from mesosctl.cli.output import fingerprints
     from mesosctl.operations.access.host_trust import find_hosts_without_keys, plan_trust
@@ -121,7 +126,7 @@ def _trust_new_hosts(session: Session) -> None:
 
 @dataclass
 class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
-    """Prints the plan of `bootstrap` and the next step. `ReportView` adds the summary and the exit code."""
+    """Prints the plan of `bootstrap` and the next step. The base class prints the summary and chooses the exit code."""
 
     yes: bool
     """Whether --yes was given."""
@@ -132,19 +137,23 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
             super().show_plan(plan, dry_run=dry_run)
         _show_versions(self.cluster, plan)
 
+        # Before asking for confirmation, also show the hosts that failed during planning. `plan.report` has the
+        # planning's results.
         will_ask = plan.pending and not (dry_run or self.yes)
         if will_ask and plan.report:
             summary.show_remarks(plan.report)
 
-        # `exposure` is the warning that an unsecured cluster lets others run commands as root. It comes last, so that
-        # it stands next to the request for confirmation.
+        # `exposure` is the warning that an unsecured cluster lets others run commands as root. The warning is printed
+        # last, so that it appears directly above the request for confirmation.
         if plan.exposure:
             echo(f"warning: {plan.exposure}", wrap=True, err=True)
 
     def show_advice(self, plan: BootstrapPlan, outcome: Upgraded | None, code: ExitCode) -> None:
-        """Print what to do next: after a failed canary, after ZooKeeper has lost its data, or after any change.
+        """Print what the operator should do next.
 
-        `outcome` is None if nothing was applied. Otherwise it is an `Upgraded`, even if no version has changed.
+        `outcome` is None if nothing was applied. Otherwise it is an `Upgraded`, because any bootstrap may change the
+        version of Mesos or ZooKeeper. A new version is first tried on a few hosts, the canaries. `plan.lost_data` is
+        set if ZooKeeper's servers were reinstalled, so that their data must still be restored.
         """
         if not outcome:
             return
@@ -160,16 +169,17 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
 
 def _suggest_next_command(plan: BootstrapPlan, outcome: Upgraded) -> str:
     """Return the command to run after a bootstrap that has changed something."""
-    # Services that are enabled but not started belong to a cluster that does not run yet.
+    # If a service was only enabled and not started, the cluster is not running yet.
     awaits_start = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
     command = "mesosctl start-cluster" if awaits_start else "mesosctl status"
 
+    # If the run has changed more than versions (`other_changes`), a rollback may not work, so it is not suggested.
     can_roll_back = plan.upgrade and not plan.upgrade.other_changes
     return f"{command}; mesosctl rollback restores the previous version" if can_roll_back else command
 
 
 def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
-    """Print which versions the plan installs and, if it is an upgrade, which hosts try them first."""
+    """Print which versions the plan installs. For an upgrade, also print which hosts will try the new version first."""
     upgrade = plan.upgrade
     if not plan.report:
         return
@@ -178,10 +188,12 @@ def _show_versions(cluster: Cluster, plan: BootstrapPlan) -> None:
             echo(f"\nWill install ZooKeeper {versions_text(new)} on {host_list(new, 50)}", wrap=True)
         return
 
-    # The JSON or YAML document of --output has no versions, so `always=True` prints these lines with --output too.
+    # Normally `--output json` or `yaml` suppresses all text. That output does not mention versions, so `always=True`
+    # prints these lines anyway.
     echo("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.", wrap=True, always=True)
     for line in versions.format_upgrade_changes(cluster, plan.report, statuses=upgrade.before, packages={}):
         echo(line, wrap=True, always=True)
+    # Hosts keep only one previous version, so a new upgrade makes the previous upgrade permanent.
     if upgrade.finalizes_earlier:
         echo(versions.FINALIZES_EARLIER, wrap=True, always=True)
 
@@ -234,7 +246,7 @@ def reset(
 
 @dataclass
 class ResetView(ReportView[ResetPlan, Outcome]):
-    """Adds the tasks that `reset` stops and the volumes that it deletes to the list of changes."""
+    """Prints the plan of `reset`: the usual list of changes, and then the tasks and volumes that will be lost."""
 
     deletes_data: bool
     yes_option = "--yes-really NAME"

@@ -1,8 +1,7 @@
 """The commands `mesosctl bundle create`, `show` and `verify`.
 
 A bundle is one file with the packages, tarballs and Docker images for installing hosts that have no internet access.
-`distribution/offline` builds and reads it; this module parses the options and prints. The JSON output of `show` has the
-fields of `BundleManifest`, plus `file` and `size`.
+The package `distribution.offline` builds and reads bundles. This module only parses the options and prints the results.
 """
 
 from __future__ import annotations
@@ -125,9 +124,10 @@ def create(
 
 @dataclass
 class BundleView(View[BundlePlan, BundleCreated]):
-    """Shows what `bundle create` will download, and the file that it has written."""
+    """Shows what `bundle create` will download, and afterwards the size and checksum of the new bundle."""
 
     ticker: Ticker
+    """The progress display, which must be erased before anything else is printed."""
     begun: float
     """When the command started, by `time.monotonic`."""
 
@@ -180,9 +180,9 @@ def verify(file: Path) -> ExitCode:
 
 
 class Ticker:
-    """A progress callback that prints what is being downloaded to standard error.
+    """A progress callback that prints to standard error what is being downloaded.
 
-    On a terminal it keeps rewriting one line. Elsewhere it prints one line for each part of the bundle.
+    On a terminal, it keeps rewriting one line. Otherwise it prints one line for each part of the bundle.
     """
 
     def __init__(self) -> None:
@@ -190,7 +190,10 @@ class Ticker:
         self._last_item = ""
 
     def __call__(self, what: str, arrived: int, total: int) -> None:
-        """Show that `what` is being fetched. `arrived` and `total` are in bytes, and `total` is 0 if it is unknown."""
+        """Show the progress of the download that `what` names. `received` and `total` are in bytes.
+
+        `total` is 0 if the size is unknown.
+        """
         if self._is_live:
             size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
             echo(f"\r\033[K{what}{size} …", nl=False, err=True)
@@ -212,7 +215,8 @@ def _detect_host_systems(inventory: Path) -> list[TargetSystem]:
     Raises MesosctlError if a host does not answer.
     """
     session = Session(inventory, RunOptions())
-    # Learn the changes that other control machines have made to the cluster, if this machine is out of date.
+    # Another operator may have changed the cluster from another machine. If there are signs of that, fetch those
+    # changes from the cluster first.
     session.catch_up(only_if_behind=True)
     return gather_host_systems(session.context)
 
@@ -232,6 +236,7 @@ def _describe_planned_bundle(maker: BundleMaker) -> Iterator[str]:
 
 
 def _format_component_packages(system: TargetSystem) -> Iterator[str]:
+    """Yield a line for each component, such as ZooKeeper or Docker, with the packages that it needs on this OS."""
     for title, names in system.components.items():
         yield f"    {title}: {', '.join(names)}"
 
@@ -244,7 +249,7 @@ def _describe_bundle(offline_bundle: OfflineBundle) -> Iterator[str]:
 
     for system in manifest.systems:
         files = [file for name, file in manifest.files.items() if name.startswith(f"{system.folder}/")]
-        # One of the files is the package index.
+        # Subtract 1 for the package index, which is in the same folder as the packages.
         yield f"  {system.name}: {plural(len(files) - 1, 'package')}, {_format_total_size(files)}"
         yield from _format_component_packages(system)
 
@@ -264,6 +269,7 @@ def _format_total_size(files: Sequence[BundledFile]) -> str:
 
 
 def _make_document(offline_bundle: OfflineBundle) -> dict[str, object]:
+    """Return the JSON or YAML output of `bundle show`: the file's name and size, and the fields of its manifest."""
     import msgspec
 
     return {

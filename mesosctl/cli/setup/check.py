@@ -1,14 +1,15 @@
-"""The command `mesosctl check`, which runs the preflight checks on the hosts and, with --fix, repairs what it can.
+"""The command `mesosctl check`, which tests whether the hosts are ready for an installation.
 
-The checks are in `inspection/check`. This module prints their results ("findings") as text, or as this JSON:
+With --fix, it also repairs what it can. The checks themselves are in `inspection/check`. Each result of a check is a
+"finding". Its class is `Problem`, even if the check has passed. This module prints the findings as text, or as JSON:
 
     {"cluster": name, "ok": bool, "findings": [
         {"check": id, "host": name, "severity": "ok" | "warning" | "error",
          "message": text, "fix": text, "refusal": id}
     ]}
 
-`host` is "" for a finding about the whole cluster. `refusal` is the id of the safety check that would refuse to change
-the cluster, and "" for the findings of other checks.
+`host` is "" for a finding about the whole cluster. One check, "safety", tests whether `bootstrap` would refuse to run.
+In its findings, `refusal` is the id of the reason for refusing. In all other findings, `refusal` is "".
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ from mesosctl.support.text import host_list, plural
 
 COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
 _TEXT_COLUMN = 25
-"""Where the text of a row begins, after the columns for the severity and the check's id."""
+"""The position at which the text of a row begins. The severity and the check's id are to its left."""
 _HANGING_INDENT = _TEXT_COLUMN + 2
 
 
@@ -55,8 +56,10 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     a check. With --fix, --dry-run only shows the repairs.
     """
     session = Session(inventory, options, bundle=bundle)
-    session.catch_up()  # learn the changes that other control machines have made to the cluster
+    # Fetch the changes that other operators have made to the cluster from their own machines.
+    session.catch_up()
     if fix and not (yes or dry_run):
+        # The repairs will need confirmation, so fail now if nobody is at the terminal.
         require_operator()
 
     findings, facts = _run_checks(session)
@@ -83,7 +86,7 @@ class RepairView(ReportView[Plan, Outcome]):
 
 
 def _run_checks(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
-    """Run the preflight checks, and return their findings and the facts gathered from each host."""
+    """Run the checks. Return their findings, and the facts that were gathered from each host, such as its OS."""
     checked = check_hosts(replace(session.context, action="check"))
     return checked.results, checked.facts
 
@@ -130,7 +133,7 @@ def _print_findings(session: Session, findings: Sequence[Problem]) -> None:
 
 
 def _format_findings(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
-    """Yield the lines for all findings, check by check, wrapped to `width`.
+    """Yield the lines for all findings, grouped by check and wrapped to `width`.
 
     A finding that is the same on several hosts is shown once. A passed check gets one line with its hosts, and its
     messages are shown only with `verbose`.
@@ -138,7 +141,7 @@ def _format_findings(findings: Sequence[Problem], width: int, *, verbose: bool) 
     for check_id in CHECKS:
         check_findings = [finding for finding in findings if get_check_id(finding) == check_id]
         passed = [finding for finding in check_findings if finding.severity is Severity.OK]
-        # The check "proxy-notes" never fails, so without its messages it would show nothing of use.
+        # The check "proxy-notes" only gives information and never fails, so its messages are always shown.
         shows_passed_messages = verbose or check_id == "proxy-notes"
         if passed and not shows_passed_messages:
             hosts = host_list(_list_affected_hosts(passed), width - _HANGING_INDENT)
@@ -159,8 +162,8 @@ def _format_row(severity: Severity, check_id: str, text: str) -> str:
 
 
 def _wrap_after_prefix(head: str, text: str, width: int) -> list[str]:
-    """Return `head` followed by `text`, wrapped to `width` with a hanging indent. `head` may contain colour codes."""
-    # Wrap with spaces in place of the head, because textwrap would count the colour codes as characters.
+    """Return `prefix` and `text`, wrapped to `width` with a hanging indent. `prefix` may contain colour codes."""
+    # Wrap with spaces in place of the prefix, because textwrap would count the colour codes as characters.
     placeholder = " " * len(click.unstyle(head))
     indent = " " * _HANGING_INDENT
     lines = textwrap.wrap(placeholder + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True)

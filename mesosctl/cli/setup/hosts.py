@@ -1,8 +1,10 @@
 """The commands `mesosctl hosts list` and `mesosctl hosts trust`, which manage the trusted SSH host keys.
 
 mesosctl connects only to hosts whose keys it has stored. `list` shows the stored keys, and `trust` fetches the hosts'
-keys and stores them. A "server" is an SSH server: a host or a bastion. A `HostKeyScan` describes one server, with its
-stored keys and the key that it presented.
+keys and stores them.
+
+"Server" here means any SSH server, whether it is a host of the cluster or a bastion. A `HostKeyScan` describes one
+server. It has the server's stored keys and, if the server was contacted, the key that it presented.
 """
 
 from __future__ import annotations
@@ -43,20 +45,21 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
     from mesosctl.transport.host_key_scan import list_stored_keys
 
     cluster = load_inventory(inventory, require_secrets=False)
+    # `parse` interprets --limit, which selects some of the inventory's hosts.
     selected_hosts = parse(limit, cluster).hosts
     scans = list_stored_keys(cluster, selected_hosts)
     render(scans, output, text=_print_stored_keys, document=lambda scans: list(map(_make_server_document, scans)))
 
 
 def _print_stored_keys(scans: Sequence[HostKeyScan]) -> None:
-    """Print a table with a row for each stored key, and one for each server that has none."""
+    """Print a table with a row for each stored key. A server without a stored key gets a row that says "unknown"."""
     rows = []
     for scan in scans:
         server_columns = (scan.host, f"{scan.address}:{scan.port}")
         rows += [(*server_columns, key.type, key.fingerprint, key.source) for key in scan.stored]
         if not scan.stored:
             rows.append((*server_columns, "-", "-", "unknown"))
-    # On a narrow terminal, each row continues on a second line from the fingerprint (column 3).
+    # On a narrow terminal, the columns from index 3 on (the fingerprint and its source) move to a second line.
     print_table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "FROM"), *rows], fold=3)
 
 
@@ -97,6 +100,7 @@ def trust(
     from mesosctl.operations.access.host_trust import plan_trust
 
     cluster = load_inventory(inventory, require_secrets=False)
+    # This fetches the keys and decides which of them to trust. Nothing is stored until `plan.apply()`.
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)
 
     # If --output asks for JSON or YAML, the fingerprints are not printed as text.

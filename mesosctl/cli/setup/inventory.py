@@ -1,7 +1,8 @@
 """The commands that work on the inventory, the YAML file in which an operator declares a cluster.
 
-`init` writes a new inventory, `validate` checks one, `schema` prints its JSON Schema, and `inventory` converts it for
-Ansible. Only `init --from` contacts hosts. The docstring of a command is its text for --help.
+`init` writes a new inventory. `validate` checks an inventory, `schema` prints the JSON Schema of inventories, and
+`inventory` converts an inventory for Ansible. Only `init --from` contacts hosts. The docstring of a command is its text
+for --help.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ _VALUE_WIDTH = 32
 
 
 def _make_role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
-    """Return the decorator for an option of `init`, such as --masters, that lists the hosts of one role."""
+    """Return the decorator for an option of `init`, such as --masters, that lists the hosts of one role.
+
+    The option's values reach `init` in its keyword arguments `by_role`, under the role's name.
+    """
     return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
 
 
@@ -122,12 +126,14 @@ def init(
     if key_file:
         key_file = key_file.absolute()
     success_code = ExitCode.OK
-    # A dry run prints the inventory instead of writing it, but fails as a real run would if the file exists.
+    # A dry run prints the inventory instead of writing it. Like a real run, it fails if the file exists. Otherwise its
+    # exit code says that a real run would change something.
     if dry_run and output != "-":
         refuse_existing(Path(output))
         output, success_code = "-", ExitCode.CHANGES_PENDING
 
-    if existing:  # --from: describe a cluster that already runs
+    # `existing` is the option --from: the hosts already run a cluster, and the inventory will describe it.
+    if existing:
         from mesosctl.cli.setup.takeover import take_over
 
         is_name_given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
@@ -149,7 +155,10 @@ def init(
 
 
 def _check_init_options(*, has_hosts: bool, has_roles: bool, has_domains: bool, existing: bool, is_open: bool) -> None:
-    """Raise a usage error if `init` got no hosts, or options that contradict each other. `existing` is --from."""
+    """Raise a usage error if `init` got no hosts, or if its options contradict each other.
+
+    `existing` is the option --from, and `is_open` is --open.
+    """
     if existing and has_roles:
         raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
     if not (has_hosts or has_roles):
@@ -174,6 +183,7 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     """
     from mesosctl.inventory.load import read
 
+    # `loaded` has the errors and warnings, and the parsed cluster if there are no errors.
     loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets)
     settings = _list_effective_settings(loaded) if effective else None
     render(
@@ -239,9 +249,11 @@ def _list_effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
 def _collect_notes(loaded: Loaded, *, lists_settings: bool) -> list[str]:
     """Return the notes that `validate` prints about a valid inventory.
 
-    The notes list the default settings that are not applied ("left out") because this cluster cannot support them.
-    Defaults come in numbered editions. With `lists_settings`, a last note may warn that the listed settings are those
-    of an older edition than a new cluster would get.
+    A note is added for each default setting that this cluster cannot support, and that is therefore not applied.
+
+    `lists_settings` is true with --effective. The listed values depend on the cluster's edition, which is a numbered
+    set of defaults. If the inventory names no edition, an old edition is assumed, but a new cluster would get the
+    latest. A last note then warns of that difference.
     """
     from mesosctl.model.origins import describe_left_out
 

@@ -1,15 +1,14 @@
 """The commands `mesosctl proxy set`, `unset`, `show` and `test`, which manage the HTTP proxy settings on the hosts.
 
-Words used here:
+Each tool on a host, such as apt, git or Docker, has its own proxy configuration. `set` writes all these configurations,
+and `unset` restores them.
 
-- A "tool" is a program on a host that has its own proxy configuration, such as apt, git or Docker.
-- A "route" is the way that one tool takes to one address: directly, or through the proxy. Its `excuse` is the reason
-  why the tool cannot be configured to take the route that the inventory declares.
-- A "trial" is a host's attempt to log in to the proxy.
-- An "override" is another file that takes precedence over the settings that mesosctl writes.
-- A "review" collects the settings or routes of all hosts, together with their trials and overrides.
+`show` collects each tool's settings in a `SettingsReview`. `test` collects a `RoutesReview`, which has a `Route` for
+each tool and address. A route says whether the tool reaches the address directly or through the proxy. `test` also has
+the hosts log in to the proxy, and records each attempt as a `ProxyTrial`. Both commands report a `ProxyOverride` for
+each foreign file that takes precedence over mesosctl's settings.
 
-`set` and `unset` print the usual JSON report of a run. `show` and `test` print this:
+With `--output json`, `show` and `test` print this:
 
     {"cluster": name, "hosts": {NAME: [ITEM]}, "overrides": {NAME: [ProxyOverride]}, "failures": {NAME: …}}
 
@@ -67,9 +66,9 @@ def proxy() -> None:
 
 
 def _parse_url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
-    """Return the first argument of `proxy set` if it is a URL. Otherwise take it as the inventory and return None.
+    """Return the first argument of `proxy set` if it is a URL. Otherwise record it as the inventory, and return None.
 
-    Both arguments are optional, so a single argument may be either of them.
+    The command takes a URL and an inventory file. Both are optional, so a single argument may be either of them.
     """
     # A URL has a scheme or ends in a port, as in `http://proxy` or `proxy:3128`.
     if value and re.search(r"://|:[0-9]+/?$", value) and not Path(value).is_file():
@@ -125,9 +124,10 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
 
 
 class ProxyView(ReportView[Plan, Outcome]):
-    """Shows the changes of `proxy set` and `unset`, and warns about hosts that failed and may have the old settings."""
+    """Shows the changes of `proxy set` and `unset`, and warns that failed hosts may still have the old settings."""
 
-    # A script may run these commands without --yes, as long as nothing needs to change.
+    # Do not require a terminal from the start. A script may run these commands without --yes, as long as nothing needs
+    # to change.
     needs_operator = False
 
     def show_advice(self, plan: Plan, outcome: Outcome | None, code: ExitCode) -> None:
@@ -135,7 +135,7 @@ class ProxyView(ReportView[Plan, Outcome]):
         if not (report and report.failures):
             return
 
-        # A dry run with pending changes has not tried to change any host, so it needs no warning.
+        # A dry run with pending changes has not tried to change any host, so the warning would be misleading.
         is_only_a_plan = not outcome and plan.pending
         if not is_only_a_plan:
             self.session.warn(
@@ -155,7 +155,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     session = Session(inventory, options)
     review = SettingsReview()
     with session.run("proxy show") as run:
-        # The tasks are needed only for the advice on which apps to restart, which only the text output has.
+        # The running Mesos tasks show which apps must be restarted. Only the text output gives that advice.
         review.gather(run, with_tasks=options.output == "text")
     render(
         review,
@@ -167,7 +167,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
 
 
 def _choose_review_exit_code(report: Report, *, has_passed: bool) -> ExitCode:
-    """Return the run's exit code if the run itself went wrong, and otherwise the code for the review's result."""
+    """Return the exit code of `show` or `test`. A failed host or Ctrl-C takes precedence over `has_passed`."""
     run_code = choose_exit_code(report)
     if run_code is not ExitCode.OK:
         return run_code
@@ -213,9 +213,12 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 
 
 def _show_routes(report: Report, review: RoutesReview) -> None:
-    """Print the text output of `proxy test`: the route tables, the login trials, overriding files and failed hosts."""
+    """Print the text output of `proxy test`: the route tables, the login attempts, overriding files and failed
+    hosts.
+    """
     for line in _format_route_tables(review.tools_and_routes):
         echo(line)
+    # `group_by_finding` yields each distinct result once, with the hosts that have it.
     for hosts, trial in group_by_finding(review.trials):
         _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
     _print_overrides(review.overrides)
@@ -259,7 +262,8 @@ def _print_failures(report: Report) -> None:
 def _format_settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -> Iterator[str]:
     """Yield a block of lines for each tool, with the value of each of its settings.
 
-    A value that several hosts share is shown once. If it differs from the inventory, the declared value follows it.
+    A value that several hosts share is shown once. If a value is not what the inventory declares, the declared value is
+    shown below it.
     """
     groups: dict[tuple[str, str], dict[ToolSetting, list[str]]] = {}
     for host, settings in by_host.items():
@@ -283,7 +287,7 @@ def _format_settings(by_host: Mapping[str, Sequence[ToolSetting]], width: int) -
 
 
 def _wrap_value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
-    """Yield `head`, then `value`, then `mark`, wrapped to `width`. Lines break after commas, `|` and spaces."""
+    """Yield `head`, `value` and `mark` in that order, wrapped to `width`. Lines break after commas, `|` and spaces."""
     room = max(width - len(head), 40)
     lines = [""]
     for part in re.split(r"(?<=[,| ])", value):
@@ -305,7 +309,8 @@ def _format_route_tables(routes_by_host: Mapping[str, tuple[frozenset[str], list
     for host, (installed, routes) in routes_by_host.items():
         groups.setdefault((installed, tuple(routes)), []).append(host)
 
-    probes = proxy_routes.list_probes()  # one for each tool that can be tested, named after that tool
+    # A probe is the code that tests one tool, and it has the same name as that tool.
+    probes = proxy_routes.list_probes()
     for (installed, group_routes), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
         yield from _format_route_table(group_routes, [probe.name for probe in probes if probe.name in installed])
@@ -330,7 +335,11 @@ def _format_route_table(routes: Sequence[Route], tools: Sequence[str]) -> Iterat
 
 
 def _format_legend(routes: Sequence[Route]) -> Iterator[str]:
-    """Yield the proxies that the routes use, and an explanation of each mark (`*`, `!`, `?`) in the table."""
+    """Yield the proxies that the routes use, and an explanation of each mark in the table.
+
+    `!` marks a route that differs from what the inventory declares. `*` marks a route that differs only because the
+    tool cannot be configured for the declared route. `route.excuse` then has the reason. `?` marks an unknown route.
+    """
     proxies = sorted({route.via for route in routes if route.via})
     if proxies:
         yield f"  proxy: {', '.join(proxies)}"
@@ -353,7 +362,7 @@ def _choose_row_address(route: Route, tested_addresses: Set[str]) -> str:
 
 
 def _format_cell(route: Route | None) -> str:
-    """Return the coloured cell for a route. `!` marks a wrong route, and `*` one that the tool cannot avoid."""
+    """Return the coloured cell for a route, with one of the marks that `_format_legend` explains."""
     if route is None:
         return f"{'':<9}"
     mark = "!" if route.wrong else "*" if route.excuse else ""

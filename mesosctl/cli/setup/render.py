@@ -65,8 +65,9 @@ def _make_document(family: str, trees: FileTrees) -> Fields:
 
 
 def _print_warnings(cluster: Cluster) -> None:
-    """Print caveats about the rendered files: assumed defaults, placeholder secrets, and doubtful proxy settings."""
-    # The defaults come in numbered editions. Without contacting a host, the cluster's edition may have to be assumed.
+    """Print warnings about the rendered files: assumed defaults, placeholders for secrets, and proxy problems."""
+    # The defaults for the inventory's keys come in numbered editions. If the inventory names no edition, only the hosts
+    # can tell which edition applies. No host was contacted, so a note says which edition was assumed.
     if note := describe_assumption(cluster):
         echo(f"note: {note}", err=True)
     if cluster.secure and not has_secrets(cluster):

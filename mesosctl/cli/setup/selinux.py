@@ -43,7 +43,7 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
 
 
 def _collect_modes(run: Run) -> dict[str, tuple[str, str]]:
-    """Return each host's current SELinux mode, and the mode that it will have after a reboot."""
+    """Return each host's current SELinux mode, and the mode in /etc/selinux/config, which applies after a reboot."""
     return {name: (facts.selinux, facts.selinux_config or facts.selinux) for name, facts in run.facts.items()}
 
 
@@ -67,7 +67,8 @@ def _show_modes(run: Run) -> None:
         columns = f"{failure.cause}: {failure.message}" if failure else f"{now:<12}{later}"
         echo(f"{host.name:<{width}}{columns}")
 
-    # `omits_selinux` means that the inventory does not mention SELinux.
+    # `omits_selinux` means that the inventory sets no SELinux mode. The default mode then applies, except on hosts
+    # where SELinux is disabled.
     exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
     echo(f"\nThe inventory declares: {run.cluster.selinux.value}{exception}")
 
@@ -94,8 +95,9 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
         echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
 
     if mode:
-        # Learn the changes of other control machines now. That reads the inventory again, so doing it later would
-        # discard the mode that the next line sets.
+        # Other operators may have changed the cluster from their own machines. `catch_up` fetches those changes and
+        # reloads the inventory. It must be called first, because a later reload would discard the mode that is set
+        # below.
         session.catch_up(only_if_behind=True)
         session.context = replace(session.context, cluster=with_selinux_mode(session.cluster, target_mode))
     return session.perform(set_selinux(target_mode), ReportView(session, diff=diff), yes=yes, dry_run=dry_run)

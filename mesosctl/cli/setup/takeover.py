@@ -1,8 +1,8 @@
 """Implements `mesosctl init --from`, which writes the inventory of a cluster that was set up without mesosctl.
 
-The package `mesosctl.takeover` reads the hosts over SSH and drafts the inventory, the YAML file that declares a
-cluster. This module runs those steps, and tells the operator what was found and what to do next. A "survey" is the
-configuration that was read from one host.
+The inventory is the YAML file that declares a cluster. The package `mesosctl.takeover` has the steps. It first
+"surveys" each host, which means that it reads the host's configuration over SSH. It then drafts the inventory from
+those surveys. This module runs the steps, and tells the operator what was found and what to do next.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ def take_over(
 ) -> ExitCode:
     """Read the hosts' configuration, write an inventory that describes it, and report what the inventory leaves out.
 
-    `output` is the file to write, or `-` for standard output. Nothing on the hosts is changed.
+    `hosts` are the command's arguments. `name` is the cluster's name, if the operator gave one. `output` is the file to
+    write, or `-` for standard output. Nothing on the hosts is changed.
     """
     path = Path(output)
     if output != "-":
@@ -39,7 +40,8 @@ def take_over(
 
     arguments = expand_ranges(hosts)
     given_hosts = parse_given_hosts(arguments)
-    # Connecting needs a cluster, so make a minimal one that has only the given hosts.
+    # The SSH code takes its settings from a cluster object. There is no inventory yet, so make a minimal cluster from
+    # the given hosts.
     cluster = make_provisional_cluster(name or "mesos", given_hosts, key_file, path)
     ask_passwords(options)
     with watch("init", [host.name for host in cluster.hosts], [], options, quiet=True) as listener:
@@ -63,7 +65,8 @@ def take_over(
     write_new(path, text)
     _show_findings(draft, unread_hosts, given_hosts, written=output)
 
-    # Store the SSH host keys that this machine already trusts. The operator must confirm those of the other hosts.
+    # Copy the SSH host keys that this machine already trusts to the new cluster's known_hosts. For any other host, the
+    # operator must confirm the key.
     written_cluster = load_inventory(path, require_secrets=False)
     if untrusted := store_keys(written_cluster, unsurveyed={other.name for other in unread_hosts}):
         echo(f"\nThe host keys of {host_list(untrusted, 60)} are not known.\nfirst: mesosctl hosts trust {output}")
@@ -76,8 +79,9 @@ def _show_findings(
 ) -> None:
     """Print the hosts that were found, the settings that the inventory leaves out, and the secrets to provide.
 
-    `unread_hosts` belong to the cluster but were not on the command line. `written` is the name of the inventory file,
-    or "" if the inventory went to standard output. In that case this function prints to standard error.
+    `unread_hosts` belong to the cluster, but were not read because they were not on the command line. `written` is the
+    name of the new inventory file. It is "" if the inventory was printed to standard output, and this function then
+    prints to standard error.
     """
     to_stderr = not written
 
@@ -99,7 +103,8 @@ def _show_findings(
 
     if draft.remarks:
         echo("\nOn the hosts, but not in the inventory:", err=to_stderr)
-        for remark in draft.remark_lines:  # each distinct remark once, with its hosts
+        # `remark_lines` has each distinct remark once, with its hosts.
+        for remark in draft.remark_lines:
             echo(f"  - {remark}", err=to_stderr)
 
     if draft.secrets:

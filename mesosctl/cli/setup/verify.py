@@ -1,10 +1,10 @@
-"""The command `mesosctl verify`, which runs the acceptance checks and reports them as text, JSON or JUnit XML.
+"""The command `mesosctl verify`, which checks that an installed cluster works, and reports as text, JSON or JUnit XML.
 
-The checks themselves are in `mesosctl.verify`. A "finding" (`VerifyResult`) holds the results of all checks on one
-host, or on the cluster as a whole. Checks are grouped by the chapters of the install guide, and an `Omission` is a
-chapter that was not checked.
+The checks themselves are in `mesosctl.verify`. A `VerifyResult` holds the outcomes of all checks on one host, or on the
+cluster as a whole. Each check belongs to a chapter of `docs/install-guide.md`. An `Omission` records a chapter that was
+not checked, and why.
 
-In the JSON output a check is called a "promise". It is "held" if it passed, and "broken" if it failed:
+The JSON output calls a check a "promise". A promise is "held" if the check passed, and "broken" if it failed:
 
     {"cluster": name, "ok": bool,
      "counts": {"held": n, "broken": n, "not-applicable": n},
@@ -55,7 +55,10 @@ WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
 
 
 class VerifyCommand(click.Command):
-    """A click command that overwrites the JUnit report of an earlier run, even if it stops before it has results."""
+    """A click command that always overwrites the JUnit report, even if the command fails before any check has run.
+
+    Otherwise a CI system could take the report of an earlier run for the current result.
+    """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         # Overwrite the report before parsing, because the parser stops at the first mistyped option.
@@ -133,7 +136,8 @@ def verify(
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
 
     session = Session(inventory, options, uses_proxy=False, copies_secrets=False)
-    session.catch_up()  # learn the changes that other control machines have made to the cluster
+    # Fetch the changes that other operators have made to the cluster from their own machines.
+    session.catch_up()
     selected_role: Role | None = None
     if role:
         selected_role = Role.AGENT if role == "slave" else Role(role)
@@ -143,7 +147,7 @@ def verify(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
 
-    # Write the JUnit report before printing, because printing ends the command if its output is a closed pipe.
+    # Write the JUnit report first. If standard output is a closed pipe, printing ends the command.
     name = session.cluster.name
     if junit:
         write_junit(junit, name, findings, omissions)
@@ -155,14 +159,15 @@ def verify(
 def _run_checks(
     session: Session, role: Role | None, keyword_expression: str, folders: tuple[Path, ...]
 ) -> tuple[list[VerifyResult], list[Omission]]:
-    """Run the selected checks with a progress bar, and return the findings and the chapters that were not checked.
+    """Run the selected checks with a progress bar. Return the results, and the chapters that were not checked.
 
-    `keyword_expression` is the value of -k, and `folders` are those of --suite. The findings are in the inventory's
-    order of hosts, and the finding for the whole cluster comes last.
+    `keyword_expression` is the value of -k, and `folders` are the values of --suite. The results are in the inventory's
+    order of hosts, and the result for the whole cluster comes last.
     """
     from mesosctl.verify.run import Selection, run
 
-    # Ask for all SSH and sudo passwords now. The checks run in forked processes, which could not share the answers.
+    # Ask for all SSH and sudo passwords now. The checks run in forked processes, and a password that one of them asked
+    # for would not reach the others.
     session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
@@ -173,7 +178,8 @@ def _run_checks(
         progress.update(1)
 
     with click.progressbar(
-        length=len(hosts) + 1,  # a finding for each host, and one for the cluster
+        # There is a result for each host, and one for the cluster.
+        length=len(hosts) + 1,
         label=f"verify {session.cluster.name}",
         file=sys.stderr,
         hidden=not can_draw_live(sys.stderr),
@@ -182,8 +188,8 @@ def _run_checks(
         omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
 
     if session.cluster.mesos.tls:
-        # The command warns of certificates that expire soon. The checks ran in other processes, so this process must
-        # read the expiry dates itself.
+        # At its end, the command warns of the expiring certificates that this process has seen. The checks ran in other
+        # processes, so read the expiry dates here too.
         session.look_at_certificates()
     return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
 
@@ -237,7 +243,7 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
 
 
 def _print_finding(finding: VerifyResult, width: int, *, verbose: bool) -> None:
-    """Print the summary line of one host or of the cluster, and under it the failed checks, or all with `verbose`."""
+    """Print the summary line of one host or of the cluster, and then its failed checks. `verbose` prints all checks."""
     counts = count_by_status([finding])
     summary = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
     if finding.failure:
