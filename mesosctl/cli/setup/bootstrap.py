@@ -114,13 +114,13 @@ def _trust_new_hosts(session: Session) -> None:
     if not hosts:
         return
 
-    trust = plan_trust(session.cluster, hosts)
-    if trust.unconfirmed:
-        fingerprints.show_keys(trust)
-        fingerprints.confirm_keys(trust)
+    trust_plan = plan_trust(session.cluster, hosts)
+    if trust_plan.unconfirmed:
+        fingerprints.show_keys(trust_plan)
+        fingerprints.confirm_keys(trust_plan)
         echo()
 
-    trust.apply()
+    trust_plan.apply()
     session.reload()
 
 
@@ -170,8 +170,8 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
 def _suggest_next_command(plan: BootstrapPlan, outcome: Upgraded) -> str:
     """Return the command to run after a bootstrap that has changed something."""
     # If a service was only enabled and not started, the cluster is not running yet.
-    awaits_start = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
-    command = "mesosctl start-cluster" if awaits_start else "mesosctl status"
+    needs_start = any(result.actions == {Action.ENABLE} for _, result in outcome.report.results())
+    command = "mesosctl start-cluster" if needs_start else "mesosctl status"
 
     # If the run has changed more than versions (`other_changes`), a rollback may not work, so it is not suggested.
     can_roll_back = plan.upgrade and not plan.upgrade.other_changes

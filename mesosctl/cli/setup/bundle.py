@@ -104,7 +104,7 @@ def create(
     cluster = resolve_cluster(load_and_print_warnings(inventory, require_secrets=False))
     requested_systems = [requirements.parse_system(name, arch or platform.machine()) for name in systems]
 
-    ticker = Ticker()
+    progress = Ticker()
     operation = CreateBundle(
         cluster=cluster,
         file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
@@ -113,13 +113,13 @@ def create(
         images=images,
         apps=apps,
         repo_files=repo_files,
-        tell=ticker,
+        tell=progress,
     )
 
     try:
-        return perform_locally(operation, BundleView(ticker, begun=time.monotonic()), yes=yes, dry_run=dry_run)
+        return perform_locally(operation, BundleView(progress, begun=time.monotonic()), yes=yes, dry_run=dry_run)
     finally:
-        ticker.end()
+        progress.end()
 
 
 @dataclass
@@ -189,13 +189,13 @@ class Ticker:
         self._is_live = can_draw_live(sys.stderr)
         self._last_item = ""
 
-    def __call__(self, what: str, arrived: int, total: int) -> None:
+    def __call__(self, what: str, received: int, total: int) -> None:
         """Show the progress of the download that `what` names. `received` and `total` are in bytes.
 
         `total` is 0 if the size is unknown.
         """
         if self._is_live:
-            size = f": {max(arrived, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
+            size = f": {max(received, 0) / 1e6:.0f} of {total / 1e6:.0f} MB" if total else ""
             echo(f"\r\033[K{what}{size} …", nl=False, err=True)
         elif what != self._last_item:
             size = f" ({total / 1e6:.0f} MB)" if total else ""

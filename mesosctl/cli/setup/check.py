@@ -161,11 +161,11 @@ def _format_row(severity: Severity, check_id: str, text: str) -> str:
     return f"{click.style(f'{severity:<8}', fg=COLOURS[severity])} {check_id:<15} {text}"
 
 
-def _wrap_after_prefix(head: str, text: str, width: int) -> list[str]:
+def _wrap_after_prefix(prefix: str, text: str, width: int) -> list[str]:
     """Return `prefix` and `text`, wrapped to `width` with a hanging indent. `prefix` may contain colour codes."""
     # Wrap with spaces in place of the prefix, because textwrap would count the colour codes as characters.
-    placeholder = " " * len(click.unstyle(head))
+    placeholder = " " * len(click.unstyle(prefix))
     indent = " " * _HANGING_INDENT
     lines = textwrap.wrap(placeholder + text, max(width, 60), subsequent_indent=indent, drop_whitespace=True)
     first, *rest = lines or [""]
-    return [head + first.strip(), *rest]
+    return [prefix + first.strip(), *rest]

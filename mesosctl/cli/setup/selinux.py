@@ -69,8 +69,8 @@ def _show_modes(run: Run) -> None:
 
     # `omits_selinux` means that the inventory sets no SELinux mode. The default mode then applies, except on hosts
     # where SELinux is disabled.
-    exception = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
-    echo(f"\nThe inventory declares: {run.cluster.selinux.value}{exception}")
+    suffix = " (the default), except where it is disabled" if run.cluster.origins.omits_selinux else ""
+    echo(f"\nThe inventory declares: {run.cluster.selinux.value}{suffix}")
 
 
 @selinux.command("set")

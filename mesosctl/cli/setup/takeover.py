@@ -52,8 +52,8 @@ def take_over(
 
     # An argument of the form NAME=ADDRESS means that the operator has chosen the host's name.
     surveyed_hosts = [
-        takeover.SurveyedHost(target, named="=" in argument, survey=surveys[target.name])
-        for target, argument in zip(given_hosts, arguments, strict=True)
+        takeover.SurveyedHost(given_host, named="=" in argument, survey=surveys[given_host.name])
+        for given_host, argument in zip(given_hosts, arguments, strict=True)
     ]
     draft, unread_hosts = takeover.draft_inventory(surveyed_hosts, name, key_file)
     text = inventory.format_draft(draft, unread_hosts, path)
@@ -86,8 +86,8 @@ def _show_findings(
     to_stderr = not written
 
     echo(f"{written} written:" if written else "found:", err=to_stderr)
-    for name, keys in draft.hosts.items():
-        echo(f"  {name} ({keys['address']}): {', '.join(keys['roles'])}", err=to_stderr)
+    for name, settings in draft.hosts.items():
+        echo(f"  {name} ({settings['address']}): {', '.join(settings['roles'])}", err=to_stderr)
 
     if unread_hosts:
         echo(

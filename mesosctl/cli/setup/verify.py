@@ -119,7 +119,7 @@ def _find_junit_path(arguments: Sequence[str]) -> Path | None:
 @output_option
 @click.option("-v", "--verbose", is_flag=True, help="Also list the checks that pass.")
 def verify(
-    inventory: Path, role: str | None, words: str, folders: tuple[Path, ...], junit: Path | None, **given: object
+    inventory: Path, role: str | None, words: str, folders: tuple[Path, ...], junit: Path | None, **run_options: object
 ) -> ExitCode:
     """Run acceptance checks on the hosts and the cluster.
 
@@ -131,7 +131,7 @@ def verify(
     Runs a short-lived task on each agent, and changes nothing else. Exits with 0 if all checks pass, with 1 if one
     fails or a host cannot be reached.
     """
-    options = RunOptions(**given)  # type: ignore[arg-type]
+    options = RunOptions(**run_options)  # type: ignore[arg-type]
     if junit and not junit.absolute().parent.is_dir():
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
 
@@ -141,8 +141,8 @@ def verify(
     selected_role: Role | None = None
     if role:
         selected_role = Role.AGENT if role == "slave" else Role(role)
-    findings, omissions = _run_checks(session, selected_role, words, folders)
-    if not findings:
+    results, omissions = _run_checks(session, selected_role, words, folders)
+    if not results:
         raise MesosctlError(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
@@ -150,10 +150,10 @@ def verify(
     # Write the JUnit report first. If standard output is a closed pipe, printing ends the command.
     name = session.cluster.name
     if junit:
-        write_junit(junit, name, findings, omissions)
+        write_junit(junit, name, results, omissions)
     show = partial(_print_report, name, omissions, verbose=options.verbose)
-    render(findings, options.output, text=show, document=partial(_make_document, name, omissions))
-    return ExitCode.OK if have_passed(findings) else ExitCode.FAILED
+    render(results, options.output, text=show, document=partial(_make_document, name, omissions))
+    return ExitCode.OK if have_passed(results) else ExitCode.FAILED
 
 
 def _run_checks(
@@ -171,10 +171,10 @@ def _run_checks(
     session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
-    findings: list[VerifyResult] = []
+    results: list[VerifyResult] = []
 
-    def record_finding(finding: VerifyResult) -> None:
-        findings.append(finding)
+    def record_result(result: VerifyResult) -> None:
+        results.append(result)
         progress.update(1)
 
     with click.progressbar(
@@ -185,47 +185,47 @@ def _run_checks(
         hidden=not can_draw_live(sys.stderr),
     ) as progress:
         selection = Selection(hosts, role, keyword_expression, folders)
-        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_finding)
+        omissions = run(session.cluster, selection, parallel=session.options.parallel, tell=record_result)
 
     if session.cluster.mesos.tls:
         # At its end, the command warns of the expiring certificates that this process has seen. The checks ran in other
         # processes, so read the expiry dates here too.
         session.look_at_certificates()
-    return sorted(findings, key=lambda finding: order.get(finding.host, len(order))), omissions
+    return sorted(results, key=lambda result: order.get(result.host, len(order))), omissions
 
 
-def _make_document(cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult]) -> dict[str, object]:
+def _make_document(cluster: str, omissions: Sequence[Omission], results: Sequence[VerifyResult]) -> dict[str, object]:
     return {
         "cluster": cluster,
-        "ok": have_passed(findings),
-        "counts": count_by_status(findings),
-        "promises": [asdict(check) for check in list_outcomes(findings)],
-        "failures": {finding.host: asdict(finding.failure) for finding in findings if finding.failure},
+        "ok": have_passed(results),
+        "counts": count_by_status(results),
+        "promises": [asdict(check) for check in list_outcomes(results)],
+        "failures": {result.host: asdict(result.failure) for result in results if result.failure},
         "not_checked": [{**asdict(omission), "hosts": list(omission.hosts)} for omission in omissions],
     }
 
 
 def _print_report(
-    cluster: str, omissions: Sequence[Omission], findings: Sequence[VerifyResult], *, verbose: bool
+    cluster: str, omissions: Sequence[Omission], results: Sequence[VerifyResult], *, verbose: bool
 ) -> None:
     """Print each host's failed checks (all checks with `verbose`), what was not checked, and the overall result."""
-    width = max(len(finding.host) for finding in findings)
-    for finding in findings:
-        _print_finding(finding, width, verbose=verbose)
+    width = max(len(result.host) for result in results)
+    for result in results:
+        _print_finding(result, width, verbose=verbose)
     _show_omissions(omissions)
 
-    counts = count_by_status(findings)
-    verdict = click.style("passed", fg="green", bold=True)
+    counts = count_by_status(results)
+    overall = click.style("passed", fg="green", bold=True)
     totals = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
-    unchecked_hosts = sum(bool(finding.failure) for finding in findings)
+    unchecked_hosts = sum(bool(result.failure) for result in results)
     if unchecked_hosts:
-        verdict = click.style("unknown", fg="yellow", bold=True)
+        overall = click.style("unknown", fg="yellow", bold=True)
         totals += f", {unchecked_hosts} not checked"
     if counts[FAILED]:
-        verdict = click.style("failed", fg="red", bold=True)
-    echo(f"\nverify {cluster}: {verdict}; {totals}")
+        overall = click.style("failed", fg="red", bold=True)
+    echo(f"\nverify {cluster}: {overall}; {totals}")
     # This advice applies only to mesosctl's own checks, and not to the user's tests from --suite.
-    if has_shipped_check_failed(findings):
+    if has_shipped_check_failed(results):
         echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 
@@ -242,19 +242,19 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
         echo(f"  {', '.join(chapters)}: {printable(reason)}")
 
 
-def _print_finding(finding: VerifyResult, width: int, *, verbose: bool) -> None:
+def _print_finding(result: VerifyResult, width: int, *, verbose: bool) -> None:
     """Print the summary line of one host or of the cluster, and then its failed checks. `verbose` prints all checks."""
-    counts = count_by_status([finding])
+    counts = count_by_status([result])
     summary = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
-    if finding.failure:
-        summary = click.style(f"not checked: {finding.failure.message}", fg="red")
+    if result.failure:
+        summary = click.style(f"not checked: {result.failure.message}", fg="red")
     elif counts[FAILED]:
         summary = click.style(summary, fg="red")
-    echo(f"{finding.host:<{width}}  {summary}")
-    if finding.failure and finding.failure.fix:
-        echo(f"{'':<{width}}  → {finding.failure.fix}")
+    echo(f"{result.host:<{width}}  {summary}")
+    if result.failure and result.failure.fix:
+        echo(f"{'':<{width}}  → {result.failure.fix}")
 
-    for check in finding.outcomes:
+    for check in result.outcomes:
         if verbose or check.status == FAILED:
             tail = f": {printable(check.message)}" if check.message else ""
             echo(f"{'':<{width}}  {MARKS[check.status]}  {check.chapter}: {check.promise}{tail}  [{check.test}]")
