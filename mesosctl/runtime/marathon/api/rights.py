@@ -1,11 +1,15 @@
 """Authorization for Marathon's API: who may use which route, and which apps a `deploy` user may change.
 
-A "login" is an authenticated account, and each has a kind. `admin` may do everything. `deploy` may read, and may change
-the apps, jobs and secrets in the groups that it is given, which are called its "own". All other groups are "foreign".
-`read` and `metrics` may only read. `ingress` and `names` are for the load balancer and the DNS service on the hosts.
+A "login" is an authenticated account. Each login has one of these kinds:
 
-The middleware `authorize` checks each route against the table `RIGHTS`, and handlers call the `require_…` functions for
-what depends on a request's content. A new route is for admins only until it is added to `RIGHTS`.
+- `admin` may do everything.
+- `deploy` may read, and may change the apps, jobs and secrets in certain groups. These groups are called its "own",
+  and all other groups are "foreign".
+- `read` and `metrics` may only read.
+- `ingress` and `names` are for the load balancer and the DNS service on the hosts.
+
+The middleware `authorize` checks each route against the table `RIGHTS`. A new route is for admins only until it is
+added there. If the rights depend on a request's content, the handler calls one of the `require_…` functions.
 """
 
 from __future__ import annotations
@@ -42,19 +46,20 @@ from mesosctl.shared.marathon_model.job import JobSpec, job_path, make_job_app
 from mesosctl.shared.marathon_model.job_admission import translate_app_violations
 from mesosctl.shared.marathon_model.names import find_foreign_vips, port_field
 
-# Each of these four sets has the kinds of login that have at least the rights that the set is named for.
+# The kinds of login that may use a route. Each set includes the more powerful kinds of the set before it.
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
 """A `deploy` user must also own the `{app}` or `{job}` in the route. Handlers check other ids with `require_own`."""
 READ = DEPLOY | {"read"}
-"""Sensitive values in the responses are hidden by `redaction.py`."""
+"""For users who are not admins, `redaction.py` hides the sensitive values of foreign apps in the responses."""
 METRICS = READ | {"metrics"}
 
 RIGHTS: dict[str, frozenset[str]] = {
     "GET /ping": METRICS,
     "GET /metrics": METRICS,
     "GET /metrics/prometheus": METRICS,
-    "GET /v2/apps": METRICS,  # Prometheus' marathon_sd_configs
+    # Prometheus reads this route for its service discovery (marathon_sd_configs).
+    "GET /v2/apps": METRICS,
     "POST /v2/apps": DEPLOY,
     "PUT /v2/apps": DEPLOY,
     "PATCH /v2/apps": DEPLOY,
@@ -119,12 +124,15 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/history": READ,
     "GET /v2/set-aside": READ,
     "GET /v2/ingress": READ | {"ingress"},
-    "POST /v2/ingress/reports": ADMIN | {"ingress"},  # for its own host only
+    # An ingress host may report only about itself. The handler checks that.
+    "POST /v2/ingress/reports": ADMIN | {"ingress"},
     "GET /v2/overview": READ,
     "GET /v2/overview/ports": READ,
-    "GET /v2/overview/usage": READ,  # the master decides, with the same login
+    # Marathon passes the caller's credentials on to the Mesos master, which makes its own check.
+    "GET /v2/overview/usage": READ,
     "GET /v2/names": READ | {"names"},
-    "GET /v2/logs": READ,  # the master decides, with the same login
+    # The master checks the caller's credentials for this route too.
+    "GET /v2/logs": READ,
     "GET /v2/logs/sources": READ,
     "GET /v2/secrets": DEPLOY,
     "PUT /v2/secrets/{secret}": DEPLOY,
@@ -166,7 +174,7 @@ class ForbiddenChange(ModelError):
 
 @web.middleware
 async def authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Refuse a request unless the caller's kind may use its route, and owns the app or job that it would change."""
+    """Refuse a request unless the caller may use its route, and owns the app or job that it would change."""
     if login := get_non_admin_login(request):
         route = find_route(request)
         # Without a route, the request only gets a 404 or 405 response, which any reader may see.
@@ -182,7 +190,10 @@ async def authorize(request: web.Request, handler: Handler) -> web.StreamRespons
 
 
 def get_non_admin_login(request: web.Request) -> LoginEntry | None:
-    """Return the caller's login if its rights are limited. Return None for an admin, or if nobody is logged in."""
+    """Return the caller's login if its rights are limited.
+
+    Return None for an admin, and if this Marathon does not require authentication.
+    """
     login = login_of(request)
     return login if login and login.kind != "admin" else None
 
@@ -190,7 +201,7 @@ def get_non_admin_login(request: web.Request) -> LoginEntry | None:
 def require_own(request: web.Request, ids: Collection[str]) -> None:
     """Raise ForbiddenChange unless the caller may change these apps, pods or groups.
 
-    Ids that the request's path does not already show are also added to its line in the audit log.
+    As a side effect, the ids are added to the request's line in the audit log, unless the path already shows them.
     """
     ids_not_in_path = [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]
     if ids_not_in_path:
@@ -215,7 +226,7 @@ def require_own_secret(request: web.Request, name: str) -> None:
 def find_foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
     """Return a violation for each secret outside the login's groups.
 
-    `names` has a pair for each secret: the path of the JSON field that refers to it, and its name.
+    `names` has a pair for each secret: the path of the JSON field that refers to the secret, and the secret's name.
     """
     own_groups = " or ".join(login.groups)
     return [
@@ -226,7 +237,7 @@ def find_foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) ->
 
 
 def require_override(request: web.Request, marathon: Marathon, ids: Collection[str]) -> None:
-    """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment of other groups' apps."""
+    """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment that affects foreign apps."""
     if login := get_non_admin_login(request):
         for deployment in (progress.deployment for progress in marathon.deployments):
             would_be_cancelled = not set(ids).isdisjoint(deployment.affected)
@@ -239,8 +250,8 @@ def require_override(request: web.Request, marathon: Marathon, ids: Collection[s
 def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
     """Raise ForbiddenChange unless the caller owns every app, pod and group that differs between the two trees.
 
-    A definition that is replaced by an equal one counts as changed too. Otherwise a user could guess a secret value in
-    another group's app, and see from the response whether the guess was right.
+    A definition also counts as changed if the request has replaced it with an equal definition. Otherwise a user could
+    submit a foreign app with a guessed password, and would be refused only if the guess was wrong.
     """
     require_own(request, find_touched_specs(old, new))
     if (login := get_non_admin_login(request)) and (groups := _find_changed_foreign_groups(login, old, new)):
@@ -277,9 +288,9 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
 
 
 def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
-    """Return a violation for each thing that the new definition would give this user beyond their rights.
+    """Return a violation for each way in which the new definition would give this user more than their rights.
 
-    These are root on a host, memory without a limit, and the secrets of other groups, which a task could print.
+    The user could become root on a host, use memory without a limit, or run a task that prints another group's secret.
     """
     return [
         *find_forbidden_privileges(login, new, users),
@@ -291,8 +302,8 @@ def _find_escalations(login: LoginEntry, old: RunSpec | None, new: RunSpec, user
 def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
     """Return a violation for each field that could make this user root, or run a task under a forbidden account.
 
-    If each group has its own Unix account, a group's tasks must use that account. Only a user who may change all groups
-    may also use the accounts that groups share.
+    `users` has the Unix accounts of tasks. If each group has its own account, a group's tasks must use that account. A
+    login that owns all groups may also use the shared account and `nobody`.
     """
     default_account, group_account = users.default(spec.id), users.find_group_account(spec.id)
     if group_account is None:
@@ -308,8 +319,8 @@ def _find_changed_foreign_groups(login: LoginEntry, old: Group, new: Group) -> l
     before, after = ({group.id: group.dependencies for group in walk(root)} for root in (old, new))
 
     def is_changed(id: str) -> bool:
-        # A parent of the login's own group is created and removed along with that group. This is allowed, so a missing
-        # parent counts as a group without dependencies.
+        # Creating the own group /shop/web also creates its foreign parent /shop, and that must be allowed. So for such
+        # a parent, being absent counts as the same as having no dependencies.
         is_parent = any(is_below(id, own_group) for own_group in login.groups)
         dependencies_if_absent = () if is_parent else None
         return before.get(id, dependencies_if_absent) != after.get(id, dependencies_if_absent)

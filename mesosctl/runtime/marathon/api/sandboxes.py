@@ -1,10 +1,10 @@
-"""Reads files in the sandboxes of tasks, so that Marathon's API can serve their logs.
+"""Reads files in the sandboxes of tasks, so that Marathon's API can serve the tasks' logs.
 
 A sandbox is a task's working directory on its agent, and a `TaskPlace` says where a task runs or ran. mesosctl's own
-master passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos does not, so Marathon
-then asks the agent directly. `open_file` hides that difference.
+master passes file requests on to the agent (`master/agent_files.py`). The master of Apache Mesos does not pass them on,
+so in that case Marathon asks the agent directly. `open_file` hides the difference.
 
-Requests carry the credentials of the user who asked for the log, never Marathon's own, so that the agent decides who
+Requests carry the credentials of the user who asked for the log, never Marathon's own. The agent can thus decide who
 may read a sandbox.
 """
 
@@ -25,22 +25,23 @@ from mesosctl.runtime.tls import Client
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=5)
 _SMALL_BYTES = 1024
-"""The most bytes to read of a response that should be short, such as an error message or a file's size."""
+"""The size limit for reading a response that should be short, such as an error message or a file's size."""
 _JSON_BYTES = 2**22
-"""The most bytes to read of a JSON response: the description of an agent, or a piece of a file in base64."""
+"""The size limit for reading a JSON response: the description of an agent, or a piece of a file in base64."""
 
 
 class LeadingMaster(NamedTuple):
     """The master that Marathon is subscribed to."""
 
     page: str
-    """The master's URL for display to people, with the host name that the master announces."""
+    """The URL of the master's web UI, with the host name that the master announces. It is only shown to people."""
     url: URL
+    """The URL at which Marathon itself reaches the master."""
     tls: Client | None
 
 
 class _Size(msgspec.Struct):
-    """The response of `/files/read` to the offset -1, in which `offset` is the file's size."""
+    """The response to `/files/read?offset=-1`. Mesos returns the file's size in the field `offset`."""
 
     offset: int
 
@@ -96,8 +97,8 @@ class _FileThroughMaster:
     async def read(self, start: int, end: int) -> bytes:
         """Return the bytes from `start` up to `end`.
 
-        This downloads a range, because `/files/read` responds with text, in which invalid bytes would shift the
-        offsets.
+        This uses `/files/download` with a range. `/files/read` would respond with decoded text, and bytes that are not
+        valid UTF-8 would then shift the offsets.
         """
         if start >= end:
             return b""
@@ -132,7 +133,8 @@ class _FileThroughMaster:
 class _FileAtAgent:
     """A file that is read directly from an agent of Apache Mesos.
 
-    It uses the operator API's call READ_FILE, because Apache's `/files/download` does not support ranges.
+    It is read with the call READ_FILE of the agent's operator API, because Apache's `/files/download` does not support
+    ranges.
     """
 
     def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, agent: _ListedAgent, path: str) -> None:
@@ -189,7 +191,7 @@ async def _look_up_agent(session: aiohttp.ClientSession, master: LeadingMaster, 
 
 
 async def _read_json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
-    """Return the still encoded body of a response. Raise ApiError unless its status is 200."""
+    """Return the body of a response, as bytes. Raise ApiError unless the response's status is 200."""
     if answer.status != 200:
         raise _make_read_error(
             host, answer.status, (await _read_at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
@@ -212,10 +214,10 @@ def _make_read_error(host: str, status: int, reason: str) -> ApiError:
 async def open_file(
     master: LeadingMaster, login: str | None, framework_id: str, place: TaskPlace, name: str, *, asks_agent: bool
 ) -> AsyncIterator[SandboxFile | None]:
-    """Open the file `name` in a task's sandbox for an `async with` block, which gets None if it does not exist.
+    """Open the file `name` in a task's sandbox. The `async with` block gets None if the file does not exist.
 
-    `login` is the value of the client's `Authorization` header. With `asks_agent`, the file is read directly from the
-    agent, as Apache Mesos requires. A failure to connect or to read raises ApiError.
+    `authorization` is the value of the client's `Authorization` header. With `asks_agent`, the file is read directly
+    from the agent, as Apache Mesos requires. A failure to connect or to read raises ApiError.
     """
     headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: login} if login else {})}
 
@@ -239,8 +241,11 @@ async def open_file(
 
 
 def list_possible_executor_ids(place: TaskPlace) -> tuple[str, ...]:
-    """Return the ids that the task's executor may have. `core/pod_info.py` and `core/task_info.py` choose them."""
-    # Only a pod's task has a container name. Its id ends in the incarnation, which counts the instance's launches.
+    """Return the ids that the task's executor may have.
+
+    They must match the ids that `core/pod_info.py` and `core/task_info.py` give to executors.
+    """
+    # Only a pod's task has a container name. Its task id ends in the "incarnation", a count of the instance's launches.
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
         return (f"{place.instance}.{incarnation}",)

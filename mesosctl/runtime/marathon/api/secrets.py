@@ -1,10 +1,10 @@
 """The handlers of `/v2/secrets` in Marathon's REST API, which set, list, roll back and remove secrets.
 
-A secret is a value, such as a password, that Marathon gives to the tasks of the apps and jobs that refer to it by name.
-It is stored "sealed", which means encrypted. No route returns a value. Responses only give a secret's status: when it
-was changed, and which apps, pods and jobs use it.
+A secret is a value, such as a password. The definitions of apps, pods and jobs ("specs") refer to it by name, and
+Marathon gives the value to their tasks. A secret is stored "sealed", which means encrypted.
 
-`format_version` formats any timestamp, since a version in Marathon is the time of a change.
+No route returns a value. Responses only give a secret's status: when it was changed, and which apps, pods and jobs use
+it. Marathon's versions are timestamps, so `format_version` is used here to format any time.
 """
 
 from __future__ import annotations
@@ -51,12 +51,14 @@ from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_
 
 @dataclass(slots=True)
 class _SecretUses:
-    """The definitions that refer to one secret, and the launches of the current tasks that use it."""
+    """What uses one secret: the definitions that refer to it, and the current tasks that were launched with it."""
 
     specs: list[RunSpec] = field(default_factory=list)
     launches: list[SecretLaunch] = field(default_factory=list)
     jobs: set[str] = field(default_factory=set)
-    """The ids of those `specs` that represent jobs. The job `shop.backup` is represented by the app `/shop/backup`."""
+    """The ids of the jobs among `specs`. A job is listed there as an app, so `shop.backup` has the id
+    `/shop/backup`.
+    """
 
 
 class SecretRoutes:
@@ -100,7 +102,7 @@ class SecretRoutes:
         except UnavailableSecretError as error:
             raise ApiError(422, str(error)) from None
 
-        # The status is computed before waiting, because another request could change the secret meanwhile.
+        # Compute the status before waiting for the write, because another request could change the secret meanwhile.
         write_finished = self._store(request, name, sealed)
         status = self._build_status(name, uses)
         await write_finished
@@ -121,9 +123,13 @@ class SecretRoutes:
     def _seal_new_value(self, request: web.Request, name: str, value: bytes, uses: _SecretUses) -> SealedSecret:
         """Check that the secret may get this value, and return the sealed secret to store.
 
-        Raise ValidationError if there would be too many secrets, or if an environment variable would get a value that
-        is not text. Raise ApiError if the old value cannot be decrypted now and would be lost, unless the request has
-        `?force=true`. Sealing can also raise UnavailableSecretError.
+        Raises:
+
+        - ValidationError if there would be too many secrets, or an environment variable would get a value that is not
+          text.
+        - ApiError if the old value cannot be decrypted right now, and would therefore be lost. `?force=true` overrides
+          this.
+        - UnavailableSecretError if the new value cannot be encrypted.
         """
         store, limits = self._context.marathon.secrets, self._context.flags.limits
         if name not in store.sealed and (excess := check_room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
@@ -147,13 +153,13 @@ class SecretRoutes:
         return sealed
 
     def _seal_rollback(self, request: web.Request, name: str, undone_at: str, uses: _SecretUses) -> SealedSecret:
-        """Return the sealed secret to store in order to undo the change that was made at the time `undone_at`.
+        """Return the sealed secret that undoes the change that was made at the time `undone_at`.
 
-        Only the secret's latest change can be undone, or ApiError is raised. Sealing can also raise
-        UnavailableSecretError.
+        Raise ApiError unless that was the secret's latest change. Raise UnavailableSecretError if the previous value
+        cannot be decrypted or encrypted again.
         """
         current = self._get_secret(name)
-        # This very rollback has already been made. The client has missed the response, and repeats its request.
+        # If this rollback has already been made, the client has missed the response and is repeating its request.
         if current.is_rollback and current.previous and format_version(current.previous.changed) == undone_at:
             return current
         if format_version(current.changed) != undone_at:
@@ -176,7 +182,8 @@ class SecretRoutes:
         If `sealed` is None, the secret is deleted.
         """
         writer, changes = self._context.writer, [SecretChanged(name, sealed)]
-        writer.check(changes)  # raises ValidationError if they are too large for the store
+        # This raises ValidationError if the secret is too large for Marathon's store.
+        writer.check(changes)
         writer.persist(changes, then=lambda: None)
         # Write the audit log's line now, because the change is made even if the client does not wait for the response.
         log_now(request)
@@ -185,15 +192,15 @@ class SecretRoutes:
     def _collect_uses(self) -> defaultdict[str, _SecretUses]:
         """Return what uses each secret, by the secret's name: apps, pods, jobs and their current instances.
 
-        An instance counts even if its app no longer uses the secret. It may run an earlier version of the app, to which
-        a cancelled deployment would return.
+        An instance of an earlier version of its app counts too, even if the current version no longer uses the secret.
+        If the deployment is cancelled, the app returns to the earlier version and needs the secret again.
         """
         marathon, uses = self._context.marathon, defaultdict[str, _SecretUses](_SecretUses)
         for spec in marathon.specs.values():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
 
-        # These are the definitions of jobs.
+        # Jobs can use secrets too. Each job is described here as an app.
         for spec in marathon.secrets.more_users():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)

@@ -1,8 +1,8 @@
 """Parses the label selectors with which `/v2/apps?label=` filters Marathon's apps.
 
-A condition has one of the forms `name`, `name==value`, `name!=value`, `name in (a, b)` and `name notin (a, b)`. Each of
-them requires that the app has the label. A selector is one or more conditions, separated by commas, all of which must
-match. A backslash escapes the next character.
+A selector is a comma-separated list of conditions, and an app must match them all. A condition has one of the forms
+`name`, `name==value`, `name!=value`, `name in (a, b)` and `name notin (a, b)`. An app without the label `name` matches
+none of these forms, not even the negative ones. A backslash escapes the next character.
 """
 
 from __future__ import annotations

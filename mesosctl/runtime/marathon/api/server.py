@@ -1,7 +1,7 @@
 """Assembles Marathon's REST API and web UI into one aiohttp application.
 
-It registers the routes of all handler classes, and puts the middlewares in order: among others, those for the audit
-log, error responses, authentication, forwarding to the leader, and authorization.
+This module registers the routes of all handler classes, and puts the middlewares in order. The middlewares write the
+audit log, format errors, authenticate the caller, forward requests to the leader, and check the caller's rights.
 """
 
 from __future__ import annotations

@@ -29,6 +29,7 @@ def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[In
     """Return an app's `taskStats`: the statistics of four subsets of its tasks. Empty subsets are omitted."""
     scaled_at = parse_version(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest_config_version = config_version(app)
+
     subsets = {
         "startedAfterLastScaling": [
             instance for instance in instances if instance.task and instance.task.staged_at >= scaled_at
@@ -41,6 +42,7 @@ def compute_task_statistics(marathon: Marathon, app: App, instances: Sequence[In
         ],
         "totalSummary": instances,
     }
+
     return {name: {"stats": _compute_subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}
 
 
@@ -72,8 +74,8 @@ def _count_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[s
 def _judge_health(marathon: Marathon, instance: Instance) -> bool | None:
     """Return whether the instance counts as healthy, or None if that is not known.
 
-    During the grace period, Marathon itself ignores failed health checks and considers the health unknown. As in the
-    original Marathon, these statistics count such an instance as unhealthy all the same.
+    If a health check fails during the grace period, `marathon.healthy` ignores the failure and returns None. These
+    statistics count such an instance as unhealthy, as the original Marathon does.
     """
     healthy = marathon.healthy(instance)
     if healthy is None and any(result and not result.alive for result in marathon.health(instance)):

@@ -77,7 +77,7 @@ class System:
         return make_json_response(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
 
     async def prometheus(self, request: web.Request) -> web.Response:
-        """Respond with the metrics in Prometheus' text format. The leader adds those of each app, pod and job."""
+        """Respond with the metrics in Prometheus' text format. The leader adds metrics for each app, pod and job."""
         exposition = Exposition()
         for kind, values in (("gauge", self._collect_gauges()), ("counter", self._collect_counters())):
             for name, value in values.items():
@@ -94,6 +94,7 @@ class System:
         """
         context, flags = self._context, self._context.flags
         framework_id = context.archive.framework_id if context.core else None
+        # Format the value of `--master` as it is written on the command line.
         master_flag_text = flags.declarations()["master"].kind.write(flags.master)
         config = {
             "master": master_flag_text,
@@ -118,7 +119,7 @@ class System:
             "features": list(flags.features),
         }
 
-        # `masterUrl` is offered because the host name in `mesos_leader_ui_url` may only resolve within the cluster.
+        # Clients outside the cluster need `masterUrl`, because they may not resolve the name in `mesos_leader_ui_url`.
         optional_fields = {"setup": context.setup, "masterUrl": context.master and str(context.master.url.origin())}
         return make_json_response(
             request,
@@ -143,9 +144,10 @@ class System:
         )
 
     async def login(self, request: web.Request) -> web.Response:
-        """Respond with the caller's name, kind of account and groups, so that the web UI offers only what they may do.
+        """Respond with the caller's name, kind of account and groups.
 
-        `login` is null if Marathon does not require authentication.
+        The web UI uses them to offer only the actions that the caller may take. `login` is null if Marathon does not
+        require authentication.
         """
         login = login_of(request)
         return make_json_response(
@@ -168,10 +170,11 @@ class System:
             raise ApiError(404, "There is no leader")
 
         backup, restore = _read_file_parameter(request, "backup"), _read_file_parameter(request, "restore")
-        # If both are the same file, the next leader will write it first, so there is nothing to check yet.
+        # If `restore` and `backup` are the same file, the next leader will first write it. So it cannot be checked yet.
         if restore is not None and restore != backup:
             await _check_backup(restore)
         if backup is not None or restore is not None:
+            # Leave both paths in the store, where the next leader finds them.
             self._context.writer.hand_over(backup, restore)
             await self._context.writer.flush()
 
@@ -194,7 +197,7 @@ class System:
         }
 
     def _collect_gauges(self) -> dict[str, float]:
-        """Return the gauges by name. Only the leader has those about apps, tasks and deployments."""
+        """Return the gauges by name. Only the leader reports gauges about apps, tasks and deployments."""
         is_leader = self._context.core is not None
         gauges: dict[str, float] = {
             "service.mesosphere.marathon.uptime": round((time.monotonic() - self._started) * 1000),
@@ -209,7 +212,7 @@ class System:
                 "service.mesosphere.marathon.master.connected": int(marathon.has_master),
                 "service.mesosphere.marathon.app.count": len(marathon.apps),
                 "service.mesosphere.marathon.group.count": sum(1 for _ in walk(marathon.root)),
-                # `updates` counts the pending changes of apps and groups. One is computed, while the others wait.
+                # `updates` counts the pending changes of apps and groups. Only one change is processed at a time.
                 f"{_GROUP_UPDATES_PREFIX}.processing": min(1, self._context.updates),
                 f"{_GROUP_UPDATES_PREFIX}.queued": max(0, self._context.updates - 1),
                 # Status updates are handled as they arrive, so none is ever in progress or queued.
@@ -237,12 +240,13 @@ class System:
 async def _check_backup(path: str) -> None:
     """Raise ValidationError if the file is not a backup that can be restored.
 
-    The next leader would refuse the file too, but by then the client could no longer be told.
+    The next leader would refuse the file too, but could not report that to the client.
     """
     try:
         await asyncio.to_thread(read_backup, path)
     except OSError:
-        return  # The next leader may run on another host, which has the file.
+        # The file may exist only on the host of the next leader, so this is no error.
+        return
     except (tarfile.TarError, UnknownFormatError) as error:
         raise ValidationError(Violation("/restore", f"cannot be restored: {error}")) from None
 
@@ -268,7 +272,7 @@ def _read_file_parameter(request: web.Request, name: str) -> str | None:
 def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
     """Add the metrics of individual apps, pods and jobs: their problems, their alert conditions, and the jobs' runs.
 
-    A diagnosis is the status of an app or a pod, and has a cause if something is wrong.
+    A diagnosis is the status of an app or a pod. Its `cause` is set if something is wrong.
     """
     for diagnosis in core.diagnose_all():
         labels = {"id": diagnosis.id, "kind": diagnosis.kind}
@@ -279,7 +283,7 @@ def _add_workload_metrics(exposition: Exposition, core: Marathon) -> None:
             )
         alert_metrics.add_conditions(exposition, alert_metrics.find_app_conditions(diagnosis), **labels)
         alert_metrics.add_conditions(exposition, alert_metrics.find_url_conditions(diagnosis.urls), **labels)
-        # These are the failed orders of TLS certificates for the app's host names.
+        # Add an alert if ordering a TLS certificate for one of the app's host names has failed.
         if app := core.apps.get(diagnosis.id):
             alert_metrics.add_conditions(
                 exposition,

@@ -1,9 +1,12 @@
-"""Warnings that an app may lose data or work. They are found by looking at its tasks, not at its definition.
+"""Warns if an app may lose data or unfinished work. The evidence comes from the app's tasks, not from its definition.
 
-There are two warnings. The first is for an app with persistent volumes whose Docker image declares a `VOLUME` at a path
-where no persistent volume is mounted. Such a path is called "uncovered". The second is for tasks that were killed
-because they did not exit within their grace period. Marathon's API shows both in an app's overview, and the first in a
-dry run too.
+There are two warnings:
+
+- An app has persistent volumes, but its Docker image declares a `VOLUME` at a path where none of them is mounted. Such
+  a path is called "uncovered".
+- Tasks were killed because they did not exit within their grace period.
+
+Marathon's API shows both warnings in an app's overview. A dry run reports only uncovered paths.
 """
 
 from __future__ import annotations
@@ -30,7 +33,7 @@ def list_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning
 
 
 def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
-    """Yield the warnings that a dry run can give for a new definition, which are those about uncovered volumes."""
+    """Yield a dry run's warnings about the paths that the new definition `spec` would leave uncovered."""
     for path in find_uncovered_volumes(spec, marathon.instances(spec.id)):
         message = f"do not cover the image's VOLUME {path}, so {_UNCOVERED_EFFECT}"
         yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _UNCOVERED_FIX)
@@ -39,7 +42,7 @@ def predict_task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding
 def _warn_of_forced_kills(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
     """Yield one warning if tasks have been killed for exceeding their grace period since the app last changed."""
     history = marathon.history.get_history(spec.id)
-    # DEPLOYED marks the end of a deployment, which does not change the app.
+    # Ignore DEPLOYED events. They only mark the end of a deployment, and are not changes of the definition.
     last_changed_at = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
     kills = [
         event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= last_changed_at

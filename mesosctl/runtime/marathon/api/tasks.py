@@ -30,12 +30,15 @@ from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.shared.marathon_model import App, InvalidJson, PortMapping, Violation
 
 _TASK_ID = re.compile(r".+[._][^._]+", re.DOTALL)
-"""The form of a task's id. An unknown id of this form is ignored and not refused, since the task may have exited."""
+"""The form of a task's id.
+
+A request to kill an unknown task is not refused if the id has this form, because the task may just have exited.
+"""
 _STATUSES = {
     "running": frozenset({Condition.RUNNING}),
     "staging": frozenset({Condition.PROVISIONED, Condition.STAGING}),
 }
-"""For each value of `?status=`, the conditions (Marathon's states of an instance) that it selects."""
+"""Maps each value of `?status=` to the conditions that it selects. A "condition" is the state of an instance."""
 
 
 class Tasks:
@@ -57,7 +60,8 @@ class Tasks:
         statuses = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
-        # This may be called after a wait, so it reads Marathon's state anew. `Later` is a lazily rendered list.
+        # Concurrent requests share one response, so the call of `view` may be delayed. It must therefore read
+        # Marathon's state itself. `Later` is a lazy list, which is rendered while the response is encoded.
         def view() -> object:
             marathon = self._context.marathon
             instances = [
@@ -70,10 +74,10 @@ class Tasks:
         return await make_shared_response(self._context, request, view)
 
     async def kill(self, request: web.Request) -> web.Response:
-        """Kill the tasks whose `ids` are in the request's body, and respond with them once the change is stored.
+        """Kill the tasks whose `ids` are in the request's body, and respond with those tasks once the change is stored.
 
-        With `?scale=true`, their apps are scaled down, and the response describes that deployment instead. With
-        `?wipe=true`, the reservations of the instances are removed too.
+        With `?scale=true`, their apps are also scaled down, and the response describes the resulting deployment
+        instead. With `?wipe=true`, the reservations of the instances are removed too.
         """
         marathon = self._context.marathon
         scale, wipe = read_query_flag(request, "scale"), read_query_flag(request, "wipe")
@@ -94,7 +98,7 @@ class Tasks:
         instances_by_id = {instance.id: instance for instance in map(marathon.find_instance, ids) if instance}
         instances = list(instances_by_id.values())
         views = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
-        # This first checks that the caller may kill them. There is a deployment only with `scale`.
+        # `TreeAdmission` checks that the caller may change these apps. It returns a deployment only with `scale`.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return (
@@ -107,8 +111,8 @@ class Tasks:
 async def make_task_table_response(marathon: Marathon, apps: Iterable[App]) -> web.Response:
     """Return a plain-text response with a line for each port of each app.
 
-    A line has the app's id, the service port, and the address of that port in every running task. An app without ports
-    gets one line with the hosts of its tasks.
+    A line has the app's id, the service port, and the `HOST:PORT` of every running task. An app without ports gets one
+    line with the hosts of its tasks.
     """
     # The lines are encoded in pieces, so that other requests are served meanwhile.
     lines = await Later(partial(_format_app_lines, marathon), apps).encode_in_pieces(
@@ -135,10 +139,10 @@ def _format_app_lines(marathon: Marathon, app: App) -> str:
 
 
 def _find_endpoint(instance: Instance, index: int) -> str | None:
-    """Return `HOST:PORT` for the task's port with this index, or None if it has no address.
+    """Return `HOST:PORT` for the task's port with this index, or None if the port has no address.
 
-    Normally these are the agent's host name and the host port. Without a host port, they are the container's own
-    address and port.
+    If the port is mapped to the host, these are the agent's host name and the host port. Otherwise they are the
+    container's own address and port.
     """
     task, agent = instance.task, instance.agent
     if task is None or agent is None or index >= len(task.ports):

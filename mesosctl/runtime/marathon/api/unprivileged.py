@@ -1,10 +1,14 @@
 """Finds the fields of an app or a pod that would let its author become root on a host.
 
-`rights.py` applies these rules to users who are not admins. They work as an allowlist: `_ALLOWED_FIELDS` lists the
-fields that such a user may set, and `_PrivilegeReview` checks those that are only harmless with certain values. Every
-other field must have its default. So a field that is added to the model needs an admin until it is listed here.
+`rights.py` applies these rules to users who are not admins. The rules are an allowlist. `_ALLOWED_FIELDS` lists the
+fields that such a user may set, and every other field must keep its default. So a new field of the model needs an admin
+until it is listed here. Some allowed fields are harmless only with certain values, and `_PrivilegeReview` checks those
+values.
 
-The module also limits how far such a user may let a task exceed the memory that it requests.
+Root inside a Docker container is harmless only if the container shares nothing with the host. So if a container's
+processes can be root, it may not use the host's network, persistent volumes or fetched files.
+
+The module also limits how much more memory a task may use than it requests.
 """
 
 from __future__ import annotations
@@ -28,7 +32,10 @@ _NEEDS_CONFINEMENT = "needs a user and the Docker parameter security-opt=no-new-
 _DANGEROUS_VARIABLE = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
 """Matches environment variables that change the behaviour of the dynamic loader, a shell or the executor."""
 _HARMLESS_NETWORK = re.compile(r"(?!host$|[0-9a-f]+$)[\w.-]+")
-"""Matches a plain network name. Docker would also accept `host`, `container:NAME`, or the host network's id."""
+"""Matches a plain network name.
+
+It excludes `host`, `container:NAME` and hexadecimal ids, because each could select the host's network.
+"""
 _REMOTE_SCHEMES = ("http://", "https://", "ftp://")
 _NEEDS_ADMIN = "needs an admin"
 
@@ -103,16 +110,20 @@ def find_privileged_fields(
 
 
 def can_be_kept_from_root(spec: app.App) -> bool:
-    """Return whether the agents may choose the user that an app's container runs as, in order to avoid root.
+    """Return whether the agents are able to run the app's container as another user, in order to avoid root.
 
-    That is possible only for a Docker app that does not use the host's network and fetches no files. On the host's
-    network, a user id is also an identity on the host. And files are fetched by an account of the host.
+    That works only for a Docker app that neither uses the host's network nor fetches files. On the host's network, the
+    container's user id would also identify it to the host's services. Fetched files are downloaded under an account of
+    the host, and not under the container's user.
     """
     return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
 
 
 class _MemoryLimit(NamedTuple):
-    """The memory that a task requests and the most that it could use, in MB, with the field that allows it."""
+    """How much memory a task requests, and the most that it could use, both in MB.
+
+    `field` is the path of the field that sets this ceiling.
+    """
 
     field: str
     request: float
@@ -122,8 +133,7 @@ class _MemoryLimit(NamedTuple):
 def find_excessive_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
     """Yield a violation for each task that could use far more memory than it requests.
 
-    An excessive limit is tolerated if the stored definition, `old`, already has an excessive limit that is at least as
-    high.
+    If the stored definition `old` already has an excessive limit, the user may keep that limit or lower it.
     """
     tolerated_ceiling = max((memory.ceiling for memory in _find_high_limits(old)), default=0.0) if old else 0.0
     for memory in _find_high_limits(new):
@@ -166,9 +176,7 @@ class _PrivilegeReview:
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
         self._never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
-        """Whether the app is marked as never running as root, so that the agent picks another user for its
-        container.
-        """
+        """Whether Marathon has marked the app as never running as root. The agent then picks the container's user."""
         self._can_be_root_inside = (
             self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
         )
@@ -220,7 +228,8 @@ class _PrivilegeReview:
             yield "networks", f"the host's network {_NEEDS_CONFINEMENT}; or use container/bridge"
 
     def _check_pod(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
-        # If any container inherits the pod's user, `_check_pod_container` checks that user instead.
+        # If a container has no user of its own, it inherits the pod's user, and `_check_pod_container` checks that.
+        # Checking it here too would report it twice.
         if spec.user and all(container.user for container in spec.containers):
             yield from self._check_user(spec.user)
         yield from _check_variables("environment", spec.environment)
@@ -249,8 +258,9 @@ class _PrivilegeReview:
                 yield "uri", _NEEDS_CONFINEMENT
             case app.Network(name=str(name)) if not _HARMLESS_NETWORK.fullmatch(name):
                 yield "name", _NEEDS_ADMIN
-            # A mount path with a slash could lead into another volume, where the agent would follow symbolic links. The
-            # files of secrets are exempt, because the validation of every definition keeps them out of other volumes.
+            # A mount path with a slash could point into another volume. A task can create symbolic links there, and the
+            # agent would follow them. Mounts of secrets are exempt, because ordinary validation already keeps them out
+            # of other volumes.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
 
@@ -258,9 +268,10 @@ class _PrivilegeReview:
         return isinstance(self._spec, app.App) and can_be_kept_from_root(self._spec)
 
     def _is_own_volume(self, host_path: str) -> bool:
-        """Whether a mount's source is a persistent volume of the same app, or a directory in one."""
+        """Whether a mount's source is a persistent volume of the same app, or a directory inside such a volume."""
         volumes = self._spec.volumes if isinstance(self._spec, app.App) and self._in_docker else ()
-        # A volume's directory in the sandbox is named by its `containerPath`. The source must begin with such a name.
+        # In the sandbox, a persistent volume is a directory with the name of its `containerPath`. `host_path` must
+        # begin with such a name.
         names = [(volume.containerPath,) for volume in volumes if volume.persistent]
         first_component = PurePosixPath(host_path).parts[:1]
         return stays_in_sandbox(host_path) and first_component in names
