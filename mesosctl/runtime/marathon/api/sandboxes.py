@@ -212,14 +212,20 @@ def _make_read_error(host: str, status: int, reason: str) -> ApiError:
 
 @asynccontextmanager
 async def open_file(
-    master: LeadingMaster, login: str | None, framework_id: str, place: TaskPlace, name: str, *, asks_agent: bool
+    master: LeadingMaster,
+    authorization: str | None,
+    framework_id: str,
+    place: TaskPlace,
+    name: str,
+    *,
+    asks_agent: bool,
 ) -> AsyncIterator[SandboxFile | None]:
     """Open the file `name` in a task's sandbox. The `async with` block gets None if the file does not exist.
 
     `authorization` is the value of the client's `Authorization` header. With `asks_agent`, the file is read directly
     from the agent, as Apache Mesos requires. A failure to connect or to read raises ApiError.
     """
-    headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: login} if login else {})}
+    headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: authorization} if authorization else {})}
 
     try:
         async with aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, auto_decompress=False) as session:

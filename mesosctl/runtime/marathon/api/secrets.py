@@ -75,11 +75,11 @@ class SecretRoutes:
     async def index(self, request: web.Request) -> web.Response:
         """Respond with the status of each secret in the groups that the caller may change."""
         login = get_non_admin_login(request)  # None for an admin
-        sealed = self._context.marathon.secrets.sealed
+        sealed_by_name = self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
             raise ApiError(422, SECRETS_OFF)
 
-        names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
+        names = sorted(name for name in sealed_by_name if login is None or login.covers(secret_group(name)))
         uses = self._collect_uses()
         return make_json_response(request, SecretList(tuple(self._build_status(name, uses[name]) for name in names)))
 

@@ -97,14 +97,14 @@ class Tasks:
         # Several ids can lead to the same instance, which is killed only once.
         instances_by_id = {instance.id: instance for instance in map(marathon.find_instance, ids) if instance}
         instances = list(instances_by_id.values())
-        views = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
+        rendered_tasks = [render_task(marathon, instance) for instance in instances if instance.task and instance.agent]
         # `TreeAdmission` checks that the caller may change these apps. It returns a deployment only with `scale`.
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return (
             make_deployment_response(request, deployment)
             if deployment
-            else make_json_response(request, {"tasks": views})
+            else make_json_response(request, {"tasks": rendered_tasks})
         )
 
 
