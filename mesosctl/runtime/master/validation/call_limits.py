@@ -1,8 +1,8 @@
 """Enforces size limits on the lists and strings in the calls that frameworks and operators send to the master.
 
 `LIMITED_FIELDS` lists the fields that have a limit of their own. Every other list or string has the general limit for
-its type (`LIST_LENGTH` or `TEXT_LENGTH`), so a new field cannot be forgotten. Fields of bytes are limited only by the
-size of a request. docs/reference/limits.md is generated from the table.
+its type (`LIST_LENGTH` or `TEXT_LENGTH`), so a new field is limited even if nobody lists it. Fields of bytes are
+limited only by the size of a request. docs/reference/limits.md is generated from `LIMITED_FIELDS`.
 """
 
 from __future__ import annotations
@@ -49,11 +49,14 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
 The unit of a limit says whether it restricts the number of entries in a list or the length of each string.
 """
 _LIMITS_PER_CALL = (TASKS, OFFER_CONSTRAINTS)
-"""The limits that count the entries of all their lists in one call together. Other limits apply to each list."""
+"""The limits that apply to a whole call. For example, the tasks of all launches in one call are added up.
+
+Every other limit applies to each list separately.
+"""
 
 
 class _FieldLimits(NamedTuple):
-    """The limits of one field: on its number of entries if it is a list or map, and on the length of its strings."""
+    """The limits of one field. `entries` limits the size of a list or map, and `text` the length of each string."""
 
     name: str
     entries: InputLimit
@@ -90,9 +93,10 @@ class _CallCheck:
                 self._check_value(item, field)
 
     def _count_entries(self, limit: InputLimit, entries: int) -> int:
-        """Return the number to compare with `limit`.
+        """Return the number to compare with `limit`, for a list with this many `entries`.
 
-        That is `entries`, or for a limit in `_LIMITS_PER_CALL` the call's running total including `entries`.
+        Usually this is just `entries`. For a limit in `_LIMITS_PER_CALL`, it is the call's running total, including
+        this list.
         """
         if limit not in _LIMITS_PER_CALL:
             return entries

@@ -1,6 +1,6 @@
 """Checks that a call to the master's scheduler API is complete, and that it names the authenticated principal.
 
-A principal is the user name with which a scheduler authenticates. The error messages are those of Apache Mesos.
+A principal is the user name that a scheduler authenticates as. The error messages are the same as in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ _UUID_BYTES = 16
 
 
 def validate_call(call: Call) -> str | None:
-    """Return a message if a call lacks a required field, or has a bad UUID or conflicting framework ids; else None."""
+    """Return what is wrong with a call, or None.
+
+    A call is wrong if it lacks a required field, has a malformed UUID, or contains two different framework ids.
+    """
     if call.type is None or call.type is Call.Type.UNKNOWN:
         return "Expecting 'type' to be present"
 

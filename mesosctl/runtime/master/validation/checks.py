@@ -1,7 +1,9 @@
-"""Validates the check and the health check that a framework may attach to a task, before the master launches it.
+"""Validates the checks that a framework attaches to a task, before the master launches the task.
+
+A task can have a *health check*, and a general *check*, whose result is only reported to the framework.
 
 Each function returns a message that describes the first problem, or None if there is none. The messages and their order
-are those of Mesos (src/common/validation.cpp).
+are the same as in Mesos (src/common/validation.cpp).
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ Problem = str | None
 
 
 def validate_check(check: CheckInfo) -> Problem:
-    """Validate the type, command, HTTP path and durations of a general check, which only reports its result."""
+    """Validate the type, command, HTTP path and durations of a general check."""
     if check.type in (None, CheckInfo.Type.UNKNOWN):
         return "CheckInfo must specify 'type'"
     return (
@@ -40,7 +42,9 @@ def validate_health_check(check: HealthCheck) -> Problem:
 
 
 def _validate_type_field(check: CheckInfo | HealthCheck, label: str) -> Problem:
-    """Require the field that belongs to the check's type, such as `http` for HTTP. `label` is for the message."""
+    """Require the field that belongs to the check's type, such as `http` for HTTP. `label` names the check in
+    errors.
+    """
     name = str(check.type).lower()
     return f"Expecting '{name}' to be set for {label}" if getattr(check, name) is None else None
 

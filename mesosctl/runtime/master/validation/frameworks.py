@@ -1,4 +1,4 @@
-"""Validates the FrameworkInfo with which a framework subscribes or updates itself, and the ids that it chooses.
+"""Validates what a framework sends when it subscribes or updates its settings: its FrameworkInfo, roles and id.
 
 The master uses these checks on the calls of schedulers. Each `validate_…` function returns a message that describes the
 first problem, or None if there is none.

@@ -1,7 +1,7 @@
-"""Validates the offers in a framework's ACCEPT call, and operations on reservations and persistent volumes.
+"""Validates the offers that a framework accepts, and the operations on reservations and persistent volumes.
 
-Such operations come from frameworks, inside an ACCEPT, and from operators, through the master's operator API. Each
-`validate_…` function returns a message that describes the first problem, or None if there is none. Launches are
+A framework sends such operations inside an ACCEPT call, and an operator sends them through the master's operator API.
+Each `validate_…` function returns a message that describes the first problem, or None if there is none. Launches are
 validated in `tasks.py`, and permissions in `permissions.py`.
 """
 
@@ -24,8 +24,8 @@ Problem = str | None
 def validate_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], framework: Framework) -> str | None:
     """Return why the framework cannot accept the offers with these ids together, or None.
 
-    `offers` has all of the master's outstanding offers. The accepted ones must be distinct, outstanding, made to this
-    framework, and all for one role and one agent.
+    `offers` has all of the master's outstanding offers. The ids must be distinct. Their offers must be outstanding,
+    made to this framework, and all for one role and one agent.
     """
     seen: set[str] = set()
     for offer_id in ids:
@@ -86,10 +86,10 @@ def validate_operation(operation: Offer.Operation, framework: Framework | None, 
 
 
 def _validate_reserve(reserve: Offer.Operation.Reserve, framework: Framework | None) -> Problem:
-    """Validate a RESERVE, which creates dynamic reservations, or changes those given in `source`.
+    """Validate a RESERVE. It creates dynamic reservations, or replaces the existing reservations listed in `source`.
 
-    A framework may reserve resources only for the role that they were offered to, and that must be one of its roles. An
-    operator (`framework` is None) may reserve only resources that are not allocated to any role.
+    A framework may reserve resources only for the role that they were offered to, and the framework must have that
+    role. An operator (`framework` is None) may reserve only resources that are not allocated to any role.
     """
     source, target = Resources.from_messages(reserve.source), Resources.from_messages(reserve.resources)
     if source and source.to_unreserved() != target.to_unreserved():
@@ -155,8 +155,9 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
             return f"Persistence ID '{persistence_id}' is not unique"
         taken_keys.add((role, persistence_id))
 
-        # The id and the role become directory names. Their length is checked only on creation, so that a volume that an
-        # earlier release has accepted can still be destroyed.
+        # The id and the role become directory names, which limits their length. This is not checked in
+        # `_validate_volumes`, because DESTROY uses that too. An older version of this master may have accepted a longer
+        # name, and that volume must remain destroyable.
         for name in (persistence_id, role):
             if len(name.encode()) > _MAX_FILE_NAME_BYTES:
                 return f"'{name[:32]}...' names a directory, so it may have at most {_MAX_FILE_NAME_BYTES} bytes"
@@ -198,8 +199,8 @@ def _validate_grow(grow: Offer.Operation.GrowVolume) -> Problem:
     if grow.volume.shared:
         return "Growing a shared persistent volume is not supported"
 
-    # The volume's disk and the addition merge into a single item only if they are the same kind of disk, with the same
-    # reservation.
+    # Check that the addition matches the volume, by adding the two. They merge into a single item only if they are the
+    # same kind of disk, with the same reservation.
     grown_disk = Resources.from_messages([grow.volume]).without_volumes() + Resources.from_messages([grow.addition])
     if len(grown_disk.items()) != 1:
         return "Incompatible resources in the 'GrowVolume.volume' and 'GrowVolume.addition' fields"

@@ -1,10 +1,11 @@
 """Checks whether a framework or an operator is authorized for an operation on reservations or persistent volumes.
 
-The master's access control lists (ACLs) allow a principal, which is an authenticated user, to perform actions such as
-`reserve_resources`. A `Permit` tells whether the ACLs allow an action for one principal. This module works out which
-actions an operation needs. It also keeps callers from creating reservations and volumes in another principal's name.
+A *principal* is an authenticated user. The master's access control lists (ACLs) say which actions, such as
+`reserve_resources`, each principal may perform. A `Permit` applies the ACLs to one principal. This module works out
+which actions an operation needs. It also keeps callers from creating reservations and volumes in another principal's
+name.
 
-A `Resource` has either a list of `reservations` or, in Mesos' older format, a `role` and one `reservation`.
+The functions accept both formats of a `Resource`: a list of `reservations`, or the older `role` with one `reservation`.
 """
 
 from __future__ import annotations
@@ -29,12 +30,13 @@ _ACTION_PHRASES = {
 def list_required_permissions(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
     """Yield the (action, object) pairs that the ACLs must allow for an operation.
 
-    For reserving, creating and resizing, the object is the resource's role. For unreserving and destroying, it is the
-    principal who made the reservation or the volume.
+    For reserving, creating and resizing, the object is the resource's role. For unreserving and destroying, the object
+    is the principal who made the reservation or the volume.
     """
     match operation.type:
         case _Type.RESERVE if operation.reserve:
-            # A RESERVE with a source replaces existing reservations, so the caller must be allowed to remove those.
+            # A RESERVE with a `source` replaces the reservations in it. So the caller must also be allowed to unreserve
+            # them.
             for resource in operation.reserve.source:
                 if resource.reservations or resource.reservation:
                     yield "unreserve_resources", _get_reservation_principal(resource)
@@ -64,7 +66,7 @@ def collect_reserved_roles(resources: Iterable[Resource]) -> set[str]:
 
 
 def validate_permission(operation: Offer.Operation, permit: Permit) -> str | None:
-    """Return an error message if the ACLs forbid this operation for the caller of `permit`, and otherwise None."""
+    """Return an error message if `permit` does not allow this operation, and otherwise None."""
     for action, value in list_required_permissions(operation):
         if not permit.allows(action, value):
             return f"Not authorized to {_ACTION_PHRASES[action]} as '{permit.principal or 'ANY'}'"
@@ -72,9 +74,9 @@ def validate_permission(operation: Offer.Operation, permit: Permit) -> str | Non
 
 
 def validate_creator(operation: Offer.Operation, principal: str | None) -> str | None:
-    """Return an error message if a new reservation or volume is not marked with the caller's principal, or None.
+    """Check that new reservations and volumes name the caller's principal. Return an error message, or None.
 
-    `principal` is None if the caller's principal is unknown. Nothing is checked then.
+    `principal` is None if the caller's principal is unknown. In that case nothing is checked.
     """
     if principal is None:
         return None

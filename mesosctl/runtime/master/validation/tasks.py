@@ -23,9 +23,9 @@ from mesosctl.runtime.task_fields import Place, describe_unsupported_field, plac
 _MIN_EXECUTOR_CPUS = 0.01
 _MIN_EXECUTOR_MEM_MB = 32.0
 _MAX_VARIABLE_BYTES = 128 * 1024 - 2
-"""The limit on the name and the value of an environment variable together.
+"""The limit on the combined size of an environment variable's name and value.
 
-Linux does not start a program that has a longer variable (MAX_ARG_STRLEN, less the `=` and the final NUL).
+Linux does not start a program that has a longer variable. The limit is MAX_ARG_STRLEN, minus the `=` and the final NUL.
 """
 
 Problem = str | None
@@ -61,8 +61,8 @@ def validate_task(task: TaskInfo, framework: Framework, agent: RegisteredAgent, 
     linux = task.container.linux_info if task.container else None
     if linux and not linux.share_cgroups:
         return "Only tasks in a task group may have 'share_cgroups' set to 'false'"
-    # A custom executor decides for itself which fields of a task it supports. Otherwise that depends on the task's
-    # "place": whether it runs on the host or in Docker.
+    # A custom executor decides for itself which fields of a task it supports. For the built-in executor, the supported
+    # fields depend on the task's "place": on the host, or in Docker.
     return None if executor else describe_unsupported_field(task, place_of(task.container), "TaskInfo")
 
 
@@ -108,7 +108,7 @@ def validate_task_group(
 
 
 def compute_executor_resources(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Resources:
-    """Return the resources that a launch needs for its executor: none if it is already running."""
+    """Return the resources that a launch needs for its executor. An executor that is already running needs none."""
     if (framework.id, executor.executor_id.value) in agent.executors:
         return NOTHING
     return resources_of(executor.resources)
@@ -246,7 +246,9 @@ def _validate_secret(secret: Secret | None) -> Problem:
 
 
 def _validate_container(container: ContainerInfo | None) -> Problem:
-    """Require the Docker settings that a container's type or image needs, and a secret for each secret volume."""
+    """Validate a container: a Docker container or image needs its `docker` field, and a secret volume needs a
+    secret.
+    """
     if container and container.type is ContainerInfo.Type.DOCKER and container.docker is None:
         return "DockerInfo 'docker' is not set for DOCKER typed ContainerInfo"
 
@@ -268,8 +270,8 @@ def _supports_limits(agent: RegisteredAgent) -> bool:
 def _validate_agent_supports_secrets(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     """Reject a task with secret environment variables if the agent is too old to pass them on.
 
-    Such an agent would start the task without the variables. No capability announces support for secrets, so an old
-    agent is recognized by lacking the capability for resource limits.
+    Such an agent would start the task without the variables. No capability announces support for secrets. So the
+    capability for resource limits is tested instead: an agent without that capability counts as too old.
     """
     if _supports_limits(agent):
         return None
@@ -290,7 +292,7 @@ def _validate_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
         return "Only cpus and mem may be included in a task's resource limits"
 
     resources = resources_of(task.resources)
-    # Mesos words the resource differently in its two messages.
+    # The messages are copied from Mesos, which writes "cpu" in one and "CPU" in the other.
     for name, word_if_low, word_if_missing in (("cpus", "cpu", "CPU"), ("mem", "memory", "memory")):
         limit = task.limits.get(name)
         if limit is None:
@@ -320,7 +322,7 @@ def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: Regi
     """Validate the executor of a task or task group: its type, id, command, container, framework and resources.
 
     If an executor with this id already runs on the agent, the two definitions must be identical. Fields that this
-    runtime does not support are rejected.
+    implementation of Mesos does not support are rejected.
     """
     if problem := _validate_executor_type(executor):
         return problem
@@ -351,7 +353,10 @@ def _validate_executor(executor: ExecutorInfo, framework: Framework, agent: Regi
 
 
 def _validate_group_member(task: TaskInfo) -> Problem:
-    """Apply the additional rules for a task in a task group: no Docker, and limits only with its own cgroups."""
+    """Apply the additional rules for a task in a task group.
+
+    The task cannot use Docker. It may have resource limits only if it does not share the group's cgroups.
+    """
     if task.container and task.container.type is ContainerInfo.Type.DOCKER:
         return "Docker ContainerInfo is not supported on the task"
     linux = task.container.linux_info if task.container else None

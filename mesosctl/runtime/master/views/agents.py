@@ -1,6 +1,6 @@
 """Builds the JSON entries for agents in the master's `/state`, `/state-summary` and `/slaves` endpoints.
 
-A "view" is the plain data that is encoded as JSON. Its keys are those of Apache Mesos.
+A "view" is the plain data that is encoded as JSON. The keys are the same as in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -50,13 +50,15 @@ def make_agent_view(agent: RegisteredAgent) -> Json:
 
 
 def make_recovered_agent_view(agent: RegisteredAgent) -> Json:
-    """Return the short entry for an agent that is in the registry, but has not reregistered since a master failover."""
+    """Return the short entry for an agent that an earlier master stored, and that has not reconnected to this
+    master.
+    """
     shown_keys = ("domain", "id", "hostname", "port", "attributes")
     return {name: value for name, value in make_agent_view(agent).items() if name in shown_keys}
 
 
 def make_full_agent_view(agent: RegisteredAgent) -> Json:
-    """Return an agent's entry in `/slaves`: the one in `/state`, plus its resources as complete Resource messages."""
+    """Return an agent's entry in `/slaves`: its entry in `/state`, plus its resources as complete Resource messages."""
     reservations = agent.total.reservations()
     return make_agent_view(agent) | {
         "reserved_resources_full": {

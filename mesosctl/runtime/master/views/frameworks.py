@@ -1,6 +1,6 @@
 """Builds the JSON entries for frameworks and their offers in the master's `/state` and similar endpoints.
 
-A "view" is the plain data that is encoded as JSON. Its keys are those of Apache Mesos.
+A "view" is the plain data that is encoded as JSON. The keys are the same as in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -42,8 +42,9 @@ def make_framework_summary(framework: Framework) -> Json:
 def make_framework_view(framework: Framework, listed: Listed = map_at_once) -> Json:
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
-    `listed(function, items)` builds each long list. The default does so immediately. A caller can pass the class
-    `Later` of `http/pieces.py` instead, which builds each list only while the response is encoded.
+    `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
+    list immediately. A caller can pass the lazy list class of `http/pieces.py` instead, so that the entries are built
+    only while the response is encoded.
     """
     info = framework.info
     view = make_framework_summary(framework)

@@ -98,7 +98,10 @@ _MESSAGE_NAME_BY_CALL = {
     Call.Type.SUPPRESS: "suppress_offers",
     Call.Type.TEARDOWN: "unregister_framework",
 }
-"""The name under which Mesos counts each type of call. It comes from the equivalent message of the older protocol."""
+"""Each type of call, with its name in the `messages_…` metrics.
+
+Mesos names these metrics after the equivalent messages of its older protocol.
+"""
 _MESSAGE_SUMS = {
     "executor_to_framework": ("valid_executor_to_framework_messages", "invalid_executor_to_framework_messages"),
     "register_slave": ("slave_registrations",),
@@ -113,8 +116,8 @@ _ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and
 async def collect_metrics(state: State) -> dict[str, float]:
     """Return the values of all the master's metrics by name.
 
-    The work is done in small steps ("turns"), between which other requests are served. So the metrics of a large
-    cluster do not delay those requests.
+    The work is done in small steps ("turns"), and other requests are served between the steps. So the metrics of a
+    large cluster do not delay those requests.
     """
     frameworks = tuple(state.frameworks.values())
     task_counts = {framework.id: Counter[TaskState]() for framework in frameworks}
@@ -156,7 +159,7 @@ def _batch_active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, 
 def _collect_cluster_gauges(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
     """Yield whether this master leads, its uptime, and the current numbers of agents, frameworks, offers and tasks.
 
-    `active` has a counter for each framework, with the number of its tasks in each state.
+    `task_counts` has a counter for each framework, with the number of its tasks in each state.
     """
     agent_count, framework_count = len(state.agents), len(state.frameworks)
     connected = sum(agent.connected for agent in state.agents.values())
@@ -202,7 +205,7 @@ def _collect_event_counters(state: State) -> Iterator[tuple[str, float]]:
         sum(count for name, count in state.counters.items() if name.startswith("operations/")),
     )
 
-    # The calls of schedulers are counted for each framework, so add up those of current and completed frameworks.
+    # The calls of schedulers are counted for each framework. Add them up over the current and the completed frameworks.
     calls = Counter[str | None]()
     for framework in chain(state.frameworks.values(), state.completed.values()):
         calls.update({kind: count for (category, kind), count in framework.counters.items() if category == "calls"})
@@ -279,7 +282,7 @@ def _collect_internal_metrics(state: State) -> Iterator[tuple[str, float]]:
 def _collect_framework_metrics(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
     """Return one framework's metrics: its calls, events, offers, operations, tasks and suppressed roles.
 
-    `active` has the number of the framework's current and unreachable tasks in each state.
+    `task_counts` has the number of the framework's current and unreachable tasks in each state.
     """
     prefix = f"master/frameworks/{quote(framework.info.name, safe='')}/{framework.id}"
     # The keys are pairs such as ("calls", type), ("offers", outcome) or ("terminal", task state).

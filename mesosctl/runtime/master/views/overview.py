@@ -40,8 +40,10 @@ def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
-    `listed(function, items)` builds each long list. The default does so immediately. `Later` builds each list only
-    while the response is encoded.
+
+    `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
+    list immediately. With a lazy list class from `http/pieces.py`, the entries are built only while the response is
+    encoded.
     """
     info = state.options.info
     view = version | {
@@ -117,7 +119,11 @@ class _TaskTally:
     def __init__(self) -> None:
         self.states = dict.fromkeys(TaskState, 0)
         self.others: dict[str, None] = {}
-        """An ordered set of ids: for an agent the frameworks of its tasks, and for a framework their agents."""
+        """An ordered set of related ids.
+
+        An agent's tally has the ids of the frameworks with tasks on the agent. A framework's tally has the ids of the
+        agents that its tasks are on.
+        """
 
     def to_json(self) -> Json:
         return {state.value: self.states[state] for state in _COUNTED_STATES}

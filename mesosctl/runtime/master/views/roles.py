@@ -1,8 +1,8 @@
 """Lists the roles that a master knows, with their resources, for `/roles`, the operator API and the metrics.
 
-A role is known if a framework has it, if resources are reserved for it, or if it has a weight or a quota. A role
-"holds" the resources that its frameworks use or are currently offered. Roles form a hierarchy: `eng/web` is a subrole
-of `eng`.
+A role is known if a framework subscribes to it, if resources are reserved for it, or if it has a weight or a quota. A
+role "holds" the resources that its frameworks use or are currently offered. Roles form a hierarchy: `eng/web` is a
+subrole of `eng`.
 """
 
 from __future__ import annotations

@@ -77,10 +77,12 @@ async def select_tasks(
     ordered = merge(*sorted_batches, key=_get_first_status_time, reverse=not ascending)
 
     end = None if limit == -1 else offset + limit
-    # Merge only up to the end of the page. A negative offset or end counts back from the last task, so it needs all.
+    # Merge only up to the end of the page. But a negative offset or end counts back from the last task, and then all
+    # tasks must be merged.
     needs_all = end is None or min(offset, end) < 0
     needed_count = None if needs_all else end
-    # The merge is lazy, and does its work as the tasks are taken. Mapping each task to itself takes them in steps.
+    # `merge` is lazy: it does its work while its result is read. `map_in_turns` is used only to read the result in
+    # small steps, so its function changes nothing.
     first_tasks = await map_in_turns(lambda task: task, islice(ordered, needed_count))
     return Later(make_task_view, first_tasks[offset:end])
 

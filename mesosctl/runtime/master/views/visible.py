@@ -28,7 +28,7 @@ _VIEW_ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 def filter_state(state: State, permit: Permit) -> State:
     """Return a copy of the state with only what the caller may see, or the state itself if no ACL restricts viewing.
 
-    The copy is shallow, so some later changes of the state show in it and others do not. Read it immediately.
+    Read the copy immediately. It is shallow, so it would show only some of the later changes to the state.
     """
     acls = permit.acls
     # Permissive ACLs allow every action for which they have no rules.
@@ -51,8 +51,9 @@ def filter_state(state: State, permit: Permit) -> State:
 
 
 def may_see_change(state: State, permit: Permit, change: Change) -> bool:
-    """Return whether a caller may receive the event for a change. Only events of tasks and frameworks are
-    restricted.
+    """Return whether a caller may receive the event for a change.
+
+    Only events of tasks and frameworks are restricted.
     """
     match change:
         case TaskAdded(task) | TaskUpdated(task, _):
