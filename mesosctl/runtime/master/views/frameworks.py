@@ -39,7 +39,7 @@ def make_framework_summary(framework: Framework) -> Json:
     return view
 
 
-def make_framework_view(framework: Framework, listed: Listed = map_at_once) -> Json:
+def make_framework_view(framework: Framework, make_list: Listed = map_at_once) -> Json:
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
     `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
@@ -65,11 +65,11 @@ def make_framework_view(framework: Framework, listed: Listed = map_at_once) -> J
         view["role"] = framework.roles[0]
 
     view |= {
-        "tasks": listed(make_task_view, framework.tasks.values()),
-        "unreachable_tasks": listed(make_task_view, framework.unreachable.values()),
-        "completed_tasks": listed(make_task_view, framework.completed),
-        "offers": listed(_make_offer_view, framework.offers.values()),
-        "executors": listed(make_executor_view, framework.executors.values()),
+        "tasks": make_list(make_task_view, framework.tasks.values()),
+        "unreachable_tasks": make_list(make_task_view, framework.unreachable.values()),
+        "completed_tasks": make_list(make_task_view, framework.completed),
+        "offers": make_list(_make_offer_view, framework.offers.values()),
+        "executors": make_list(make_executor_view, framework.executors.values()),
         "offer_constraints": framework.offer_constraints,
     }
     if info.labels:

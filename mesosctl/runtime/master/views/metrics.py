@@ -156,7 +156,7 @@ def _batch_active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, 
         yield from ((framework.id, batch) for batch in batches(tasks, _BATCH_SIZE))
 
 
-def _collect_cluster_gauges(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
+def _collect_cluster_gauges(state: State, task_counts: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
     """Yield whether this master leads, its uptime, and the current numbers of agents, frameworks, offers and tasks.
 
     `task_counts` has a counter for each framework, with the number of its tasks in each state.
@@ -181,7 +181,10 @@ def _collect_cluster_gauges(state: State, active: Collection[Counter[TaskState]]
 
     yield "master/outstanding_offers", len(state.offers)
     for task_state in _ACTIVE_STATES:
-        yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(counts[task_state] for counts in active)
+        yield (
+            f"master/{task_state.lower().replace('task_', 'tasks_')}",
+            sum(counts[task_state] for counts in task_counts),
+        )
 
 
 def _collect_event_counters(state: State) -> Iterator[tuple[str, float]]:
@@ -193,7 +196,7 @@ def _collect_event_counters(state: State) -> Iterator[tuple[str, float]]:
     for kind in _OPERATIONS:
         yield (
             f"master/operations/{kind}/total",
-            sum(state.counters[f"operations/{kind}/{phase}"] for phase in _OPERATION_STATES),
+            sum(state.counters[f"operations/{kind}/{operation_state}"] for operation_state in _OPERATION_STATES),
         )
     for operation_state in _OPERATION_STATES:
         yield (
@@ -269,8 +272,8 @@ def _collect_internal_metrics(state: State) -> Iterator[tuple[str, float]]:
     yield "allocator/mesos/allocation_runs", timings.allocation.count
     yield from timings.allocation.metrics("allocator/mesos/allocation_run_ms")
     yield from timings.allocation_latency.metrics("allocator/mesos/allocation_run_latency_ms")
-    for role, active in state.allocator.count_filters().items():
-        yield f"allocator/mesos/offer_filters/roles/{role}/active", active
+    for role, filter_count in state.allocator.count_filters().items():
+        yield f"allocator/mesos/offer_filters/roles/{role}/active", filter_count
 
     yield "registrar/log/recovered", state.elected is not None
     yield "registrar/queued_operations", state.registrar.queued
@@ -279,7 +282,7 @@ def _collect_internal_metrics(state: State) -> Iterator[tuple[str, float]]:
     yield from islice(timings.fetch.metrics("registrar/state_fetch_ms"), 1)  # only the latest value, no statistics
 
 
-def _collect_framework_metrics(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
+def _collect_framework_metrics(framework: Framework, task_counts: Counter[TaskState]) -> dict[str, float]:
     """Return one framework's metrics: its calls, events, offers, operations, tasks and suppressed roles.
 
     `task_counts` has the number of the framework's current and unreachable tasks in each state.
@@ -305,11 +308,11 @@ def _collect_framework_metrics(framework: Framework, active: Counter[TaskState])
     }
 
     metrics |= {
-        f"{prefix}/tasks/active/{state.lower()}": float(active[state])
-        for state in (*_ACTIVE_STATES, TaskState.TASK_UNKNOWN)
+        f"{prefix}/tasks/active/{task_state.lower()}": float(task_counts[task_state])
+        for task_state in (*_ACTIVE_STATES, TaskState.TASK_UNKNOWN)
     }
     for role in framework.roles:
         metrics[f"{prefix}/roles/{role}/suppressed"] = float(role in framework.suppressed)
-    for state in TERMINAL:
-        metrics[f"{prefix}/tasks/terminal/{state.lower()}"] = float(counters["terminal", state])
+    for task_state in TERMINAL:
+        metrics[f"{prefix}/tasks/terminal/{task_state.lower()}"] = float(counters["terminal", task_state])
     return metrics

@@ -36,7 +36,9 @@ _COUNTED_STATES = (
 """The task states for which `/state-summary` reports a count."""
 
 
-def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None, listed: Listed = map_at_once) -> Json:
+def make_state_view(
+    state: State, version: Json, flags: Mapping[str, str] | None, make_list: Listed = map_at_once
+) -> Json:
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
     `version` is the response of `/version`. `flags` has the master's flags, or is None if the caller may not see them.
@@ -65,10 +67,10 @@ def make_state_view(state: State, version: Json, flags: Mapping[str, str] | None
         view["flags"] = flags
 
     return view | {
-        "slaves": listed(make_agent_view, state.agents.values()),
-        "recovered_slaves": listed(make_recovered_agent_view, state.recovered.values()),
-        "frameworks": [make_framework_view(framework, listed) for framework in state.frameworks.values()],
-        "completed_frameworks": [make_framework_view(framework, listed) for framework in state.completed.values()],
+        "slaves": make_list(make_agent_view, state.agents.values()),
+        "recovered_slaves": make_list(make_recovered_agent_view, state.recovered.values()),
+        "frameworks": [make_framework_view(framework, make_list) for framework in state.frameworks.values()],
+        "completed_frameworks": [make_framework_view(framework, make_list) for framework in state.completed.values()],
         "orphan_tasks": [],
         "unregistered_frameworks": [],
     }
