@@ -1,25 +1,25 @@
 """Changes the members or the TLS settings of a running ZooKeeper ensemble, without losing its quorum.
 
-Servers are restarted one at a time. A joining server starts first and copies the data, without a vote. Then the others
-are restarted with the new list of members, the leader last. A leaving server keeps serving until the others no longer
-need it. If it is the leader, it first hands over the leadership, because the others would not follow a leader that is
-missing from their list.
+Servers are restarted one at a time. A joining server starts first and copies the data, without a vote. Then the other
+servers are restarted with the new list of members, the leader last. A leaving server normally keeps serving until the
+others have been restarted. If the leaving server is the leader, it first hands over the leadership, because the others
+would not follow a leader that is missing from their list.
 
 A server reads its list of members only when it starts. Each change therefore passes through three states:
 
     before    all servers run with the old list
-    mixed     some have been restarted with the new one
-    after     all run with the new list, and each has shown that it serves
+    mixed     some servers have been restarted with the new list
+    after     all servers run with the new list, and each has shown that it serves
 
 Invariants:
 
-- In the mixed state, any majority of one list overlaps any majority of the other (see `tasks.zookeeper.members`). So
-  there cannot be two leaders that both commit.
-- A change begins only when the previous one is complete. With a third list in use, majorities might not overlap.
-- No progress is recorded here. After an interruption, the next run plans from what it finds on the servers.
+- In the mixed state, any majority of the old list overlaps any majority of the new list. So there cannot be two leaders
+  that both commit. `tasks.zookeeper.members` plans the changes so that this is true.
+- A change begins only when the previous change is complete. With a third list in use, majorities might not overlap.
+- No progress is recorded here. After an interruption, the next run of mesosctl plans from the servers' actual state.
 
-TLS changes in phases for a similar reason: a restarted server must still be able to talk to those in the previous
-phase.
+TLS is switched on or off in phases, for a similar reason. A restarted server must still be able to talk to the servers
+that are in the previous phase.
 """
 
 from __future__ import annotations
@@ -58,15 +58,15 @@ def announce_member_changes(run: ApplyingRun, changes: Sequence[MemberChange]) -
 
 
 def change_members(run: ApplyingRun, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
-    """Make the changes one after the other, and return the cluster with the members that it then has.
+    """Make the changes one after the other, and return the cluster with the resulting members.
 
-    If all succeed, that is `cluster`, as the inventory declares it. If a server fails, the changes stop there, and the
-    next run continues them.
+    If all changes succeed, the result is `cluster`, as the inventory declares it. If a server fails, the remaining
+    changes are left to the next run.
     """
     for change in changes:
         if not _MembershipChange(run, change, mode).carry_out():
             # The server that was joining or leaving may not be serving. So the rest of the run uses the list of members
-            # that lacks it.
+            # without that server.
             reached = change.before if change.joins else change.after
             _note_unfinished_change(run, change.host, reached)
             return reached
@@ -99,7 +99,7 @@ def change_tls(run: ApplyingRun, cluster: Cluster, phases: Sequence[TlsPhase], m
 
 
 def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> None:
-    """Add a note to the host's report that lists the members which the ensemble has after a failed change."""
+    """After a failed change, note in the host's report which members the ensemble has now."""
     if host in run.report.hosts:
         names = ", ".join(_list_members(reached))
         run.report.hosts[host].notes.append(
@@ -108,9 +108,9 @@ def _note_unfinished_change(run: ApplyingRun, host: str, reached: Cluster) -> No
 
 
 class _Reconfiguration:
-    """Reconfigures ZooKeeper servers in extra stages of a run. `title` is part of the name of those stages.
+    """Reconfigures ZooKeeper servers by adding stages to a run. `title` becomes part of the stages' names.
 
-    A stage applies "resources" to hosts. These are desired states, such as a file's content or a running service.
+    A stage applies "resources" to hosts. A resource is a desired state, such as a file's content or a running service.
     """
 
     def __init__(self, run: ApplyingRun, title: str, mode: Mode) -> None:
@@ -121,7 +121,8 @@ class _Reconfiguration:
     def configure_servers(self, cluster: Cluster, names: Sequence[str]) -> bool:
         """Configure the servers in `names` for `cluster`, and start or restart them in a safe order.
 
-        Servers that have failed earlier in the run are skipped. Returns False if none is left, or if one fails now.
+        Servers that have failed earlier in the run are skipped. Returns False if all servers are skipped, or if a
+        server fails now.
         """
         live_hosts = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
@@ -134,8 +135,8 @@ class _Reconfiguration:
         }
         self._apply_stage(cluster, resources)
 
-        # Check membership only once all servers have the new list. The first of two servers has no quorum without the
-        # second, and a new server has no vote until the others know it.
+        # Check membership only once all servers have the new list. An earlier check could never pass: the first of two
+        # servers has no quorum without the second, and a new server has no vote until the others know of it.
         if len(names) == len(_list_members(cluster)):
             self._apply_stage(cluster, {name: [_make_membership_check(cluster)] for name in live_hosts})
 
@@ -158,7 +159,7 @@ class _Reconfiguration:
 
     @contextmanager
     def _use_cluster(self, cluster: Cluster) -> Iterator[None]:
-        """Let the run see an intermediate ensemble in place of the declared one."""
+        """Temporarily replace the run's cluster by `cluster`, which has an intermediate list of members."""
         declared, self._run.cluster = self._run.cluster, cluster
         try:
             yield
@@ -182,12 +183,13 @@ class _MembershipChange(_Reconfiguration):
             return False
 
         if self._change.joins:
-            # The new server starts first. The longer list may need a larger majority, which the others alone would lack
-            # while one of them restarts.
+            # The new server starts first. The longer list may need a larger majority. The old servers alone would lack
+            # that majority while one of them restarts.
             return self.configure_servers(after, [host]) and self.configure_servers(after, _list_members(after))
 
         staying = [name for name in members if name != host]
-        # A lost server can neither hand over nor be stopped. The others only drop it from their lists.
+        # If the leaving server is unreachable, it can neither hand over the leadership nor be stopped. The other
+        # servers only drop it from their lists.
         if not self._run.is_alive(host):
             return self.configure_servers(after, staying)
 
@@ -197,7 +199,8 @@ class _MembershipChange(_Reconfiguration):
             # serve without the first.
             return self._retire_server(host) and self.configure_servers(after, staying)
 
-        # A restarted server would not follow a leader that its new list lacks, and would stay out of the quorum.
+        # A leaving leader hands over first. A restarted server follows only a leader that is on its new list, so it
+        # would otherwise stay out of the quorum.
         if len(staying) > 1 and self._run.facts[host].zookeeper.mode == "leader":
             server = service.resources(before, before.host(host), self._run.facts[host])
             self._apply_stage(before, {host: [_make_handover_command(), *server]})
@@ -224,8 +227,8 @@ def _list_members(cluster: Cluster) -> list[str]:
 def _make_handover_command() -> Command:
     """Return a resource that makes ZooKeeper restart, so that the other servers elect another leader meanwhile.
 
-    The command itself does nothing. Its `notify` requests the restart, unless the file in `dirty/` shows that one is
-    pending already.
+    The command itself does nothing, but its `notify` requests the restart. The command is skipped if a restart is
+    pending already, which the file in `dirty/` shows.
     """
     return Command(
         name="leadership handover",

@@ -1,28 +1,29 @@
 """Creates, rotates and deletes the files of a cluster's SSH keys on the control machine, where mesosctl runs.
 
 A cluster has two key pairs. The control machine logs in to the hosts with the *operator's key*. The masters log in to
-the other hosts with the *nodes' key*. This module handles only the files in the cluster's state folder, and returns
-`Keys`. The component `ssh_keys` (`mesosctl.tasks.ssh.keys`) then puts the public halves on the hosts. Every function
-that uses the state folder may raise MesosctlError.
+the other hosts with the *nodes' key*. This module handles only the local files, in the cluster's state folder. Its
+functions return a `Keys` object, which the caller then installs on the hosts (see `mesosctl.tasks.ssh.keys`). Every
+function that uses the state folder may raise MesosctlError.
 
-`keys push` calls `ensure_keys`, and applies `ssh_keys` with the result (`replace(cluster, keys=…)`). It logs in with
-whatever works without the new key, such as a password.
+`mesosctl keys push` calls `ensure_keys`, and installs the result. To do so, it logs in with whatever works without the
+new key, such as a password.
 
-`keys rotate` takes three steps, each of which is safe to repeat after an interruption:
+`mesosctl keys rotate` takes three steps. Each step is safe to repeat after an interruption.
 
-1. `stage_rotation` creates new keys (the "successors") next to the present ones. Both generations are authorised on all
-   hosts. Logins still use the present key.
-2. Only when every host has them, `adopt_staged_keys` puts the new keys in place of the present ones.
-3. `ssh_keys` is applied again. The hosts forget the old public halves, and the masters get the new private half.
+1. `stage_rotation` creates new keys next to the present keys. The new keys are called "staged keys" or "successors".
+   Both generations are authorised on all hosts. Logins still use the present key.
+2. When every host accepts the new keys, `adopt_staged_keys` puts them in place of the present keys.
+3. The keys are installed again. The hosts forget the old public keys, and the masters get the new private nodes' key.
 
-If step 1 fails for a host, nothing is lost. Repeat it, or call `discard_staged_keys` and apply `ssh_keys` with the keys
-from `read_keys`.
+If step 1 fails for a host, nothing is lost. Repeat the step, or call `discard_staged_keys` and install the keys from
+`read_keys`.
 
-`keys revoke` applies `ssh_keys` with the result of `mark_all_replaced`, and then calls `remove_keys`.
+`mesosctl keys revoke` installs the result of `mark_all_replaced`, and then calls `remove_keys`. "Replaced" and
+"revoked" mean the same here. The cluster's servers remember such keys, so that they are never installed again.
 
 If there are several operators, each control machine has its own operator's key, and all share the nodes' key.
-`merge_keys_from_hosts` takes that key from the masters, so that a control machine with a new or outdated state folder
-keeps using the current one. The servers remember which keys were replaced, and those are never installed again.
+`merge_keys_from_hosts` copies the nodes' key from the masters. So a control machine uses the current nodes' key even if
+its own state folder is new or outdated.
 """
 
 from __future__ import annotations
@@ -65,21 +66,21 @@ def ensure_keys(cluster: Cluster) -> Keys:
 
 
 def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
-    """Return the keys for a run whose purpose is not to change keys, such as `bootstrap`.
+    """Return the keys for a command whose purpose is not to change keys, such as `bootstrap`.
 
-    Only the first control machine of a cluster gets an operator's key without asking for one. Otherwise a CI job would
-    leave a new key on the hosts each time. Without `store` no file is written, and placeholders stand for the keys that
-    would be created.
+    Such a command creates an operator's key only on the first control machine of a cluster. Otherwise a CI job would
+    leave a new key on the hosts each time. Without `store`, no file is written, and placeholders stand for the keys
+    that would be created.
     """
     keys = cluster.keys
-    # Another control machine has set the hosts up, so only take over the nodes' key from the masters.
+    # Another control machine has set up the hosts. Create no key, and only copy the nodes' key from the masters.
     if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
-        # Without a placeholder, `merge_keys_from_hosts` would give this machine no nodes' key.
+        # `merge_keys_from_hosts` copies the nodes' key only if `node_public` is not empty, so fill in a placeholder.
         keys = replace(keys, node_public=keys.node_public or PLACEHOLDER_KEYS.node_public)
         keys = merge_keys_from_hosts(replace(cluster, keys=keys), facts, store=store)
         if keys.node_private:
             return keys
-        # No master has supplied the key, so each host keeps the one that it has.
+        # No master has supplied the nodes' key, so each host keeps its present copy.
         return replace(keys, node_public="", leaves_node_key=True)
 
     if store:
@@ -90,7 +91,7 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
 
 
 def needs_own_key(cluster: Cluster) -> bool:
-    """Whether this machine's operator's key must be replaced: it was imported from another machine, or is revoked."""
+    """Whether this machine needs a new operator's key, because its present key is imported or revoked."""
     return is_borrowed(cluster) or _is_operator_key_among(cluster, list_revoked_keys(cluster).splitlines())
 
 
@@ -104,7 +105,10 @@ def _is_operator_key_among(cluster: Cluster, lines: list[str]) -> bool:
 
 
 def stage_operator_key(cluster: Cluster) -> Keys:
-    """Create a successor of the operator's key only, and return the keys with the successor as the operator's key."""
+    """Create a successor of the operator's key, but not of the nodes' key.
+
+    Return the keys as they will be once the successor is in use.
+    """
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
         _ensure_key_pair(state.node_key, cluster.name)
@@ -113,9 +117,9 @@ def stage_operator_key(cluster: Cluster) -> Keys:
 
 
 def adopt_operator_key(cluster: Cluster) -> None:
-    """Put the key from `stage_operator_key` in place of the present one.
+    """Put the key from `stage_operator_key` in place of the present operator's key.
 
-    The previous key is not revoked, because the machine from which it was imported still needs it.
+    The previous key is not revoked. It was imported from another machine, and that machine still needs it.
     """
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
@@ -156,7 +160,7 @@ def staged_operator_key(cluster: Cluster) -> Path:
 
 
 def adopt_staged_keys(cluster: Cluster) -> Keys:
-    """Put the staged keys in place of the present ones, record the old ones as replaced, and return the new ones."""
+    """Put the staged keys in place of the present keys, and return the new keys. The old keys are revoked."""
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
         for path in (state.operator_key, state.node_key):
@@ -169,16 +173,17 @@ def adopt_staged_keys(cluster: Cluster) -> Keys:
 def merge_keys_from_hosts(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
     """Return the cluster's keys, completed with what the hosts have reported (`facts`).
 
-    This adds the revoked keys and the keys of other operators, and chooses the nodes' key. This machine's own nodes'
-    key wins if a master has it. Otherwise the key that most masters have is used, and `store` saves it in the state
-    folder. A revoked key is never chosen. If `cluster.keys` has no nodes' key at all, the result has none either.
+    This adds the revoked keys and the keys of other operators, and chooses the nodes' key. If a master has the same
+    nodes' key as this machine, that key stays. Otherwise the key that most masters have is chosen, and with `store` it
+    is saved in the state folder. A revoked key is never chosen. If `cluster.keys` has no nodes' key at all, the result
+    has none either.
     """
     keys = replace(cluster.keys, replaced=list_revoked_keys(cluster), colleagues=_find_colleague_keys(cluster, facts))
     replaced = {extract_key(line) for line in keys.replaced.splitlines()}
 
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
-        # A master reports its key only if that differs from this machine's.
+        # A master reports its nodes' key only if the key differs from this machine's copy.
         has_our_key = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
         if has_our_key and extract_key(keys.node_public) not in replaced:
             return keys
@@ -211,7 +216,10 @@ def mark_all_replaced(cluster: Cluster) -> Keys:
 
 
 def read_public_key(key: str) -> str:
-    """Return the line of a public key that is given as text or as a path. Raises UsageError if it is no such key."""
+    """Return the line of an SSH public key. `key` is the line itself, or the path of a file that contains it.
+
+    Raises UsageError if the text is not an SSH public key.
+    """
     path = Path(key)
     text = (path.read_text(encoding="utf-8", errors="replace") if os.path.isfile(path) else key).strip()
     if "\n" in text or not re.fullmatch(r"[\w.@-]+ AAAA\S+", extract_key(text)):
@@ -220,10 +228,10 @@ def read_public_key(key: str) -> str:
 
 
 def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
-    """Return the cluster's keys, with another operator's public key among the replaced ones.
+    """Return the cluster's keys, with another operator's public key added to the revoked keys.
 
-    `key` is the text of that key or a path. With `store`, the revocation is also recorded in the state folder. Raises
-    UsageError for this machine's own key.
+    `key` is the text of the public key, or the path of its file. With `store`, the revocation is also recorded in the
+    state folder. Raises UsageError for this machine's own key.
     """
     text = read_public_key(key)
     state = ClusterState(cluster.state_dir)
@@ -241,7 +249,10 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
 
 
 def is_node_key(cluster: Cluster, facts: Mapping[str, Facts], line: str) -> bool:
-    """Whether the masters or this machine use the public key in `line` as the nodes' key, and it is not revoked."""
+    """Whether the public key in `line` is a nodes' key that is in use on a master or on this machine.
+
+    The answer is False for a revoked key.
+    """
     on_masters = (host.ssh.node_key.reveal() for host in facts.values() if host.ssh.node_key)
     in_use = {cluster.keys.node_public, *(_derive_public_key(private, cluster.name) for private in on_masters)}
     key = extract_key(line)
@@ -267,10 +278,10 @@ def remove_keys(cluster: Cluster) -> None:
 
 
 def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """Return the operators' keys that all servers accept.
+    """Return the operators' keys that all servers (the hosts with ZooKeeper, a master or Marathon) accept.
 
-    A key that only some servers have is left out, because a server that was down may still have one that is no longer
-    wanted.
+    A key that only some servers have is left out. It may have been removed from the others while these servers were
+    down.
     """
     keys_of_servers: list[tuple[str, ...]] = []
     for host in servers(cluster):
@@ -338,7 +349,7 @@ def _format_public_key(key: SSHPrivateKeyTypes, cluster: str) -> str:
 
 
 def _note_replaced(state: ClusterState, public: str) -> None:
-    """Remember a revoked key, so that hosts that are offline now remove it once they are back."""
+    """Record a revoked key. A later run then also removes the key from hosts that are offline now."""
     lines = _read_text(state.replaced_keys).splitlines()
     if public and public not in lines:
         write_private(state.replaced_keys, "\n".join([*lines, public]) + "\n")

@@ -1,8 +1,9 @@
 """Predicts which other packages would be removed or upgraded when mesosctl installs its packages on a host.
 
-Each host's package manager works that out from its present package lists (`package_removals.sh`), before a run changes
-anything. Nothing can be predicted for a package that is in no list yet. The installation itself may remove only the
-packages that were predicted and that the operator has accepted (`Packages.may_remove`).
+Before anything is changed, `package_removals.sh` asks each host's package manager what the installation would do. The
+answer is based on the package lists that the host has already downloaded, so it cannot cover a package that is missing
+from these lists. The real installation may then remove only the packages whose removal was predicted and accepted by
+the operator.
 """
 
 from __future__ import annotations
@@ -30,10 +31,10 @@ SOFTWARE = tasks.get_stage("packages")
 def add_package_facts(
     cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE
 ) -> Facts:
-    """Return the facts that a host has reported, completed with what installing the stage's packages would do.
+    """Return the facts that a host has reported about itself, with the prediction added as `facts.packages`.
 
-    That prediction is the optional part `Extra.PACKAGES` of the facts. `execute` runs a shell program on the host.
-    Raises TransportError.
+    The prediction covers the packages that `stage` installs. `execute` runs a shell program on the host. Raises
+    TransportError.
     """
     packages = (item for item in tasks.resources_of(stage, cluster, host, facts) if isinstance(item, Packages))
     not_installed = [item for item in packages if not facts.installed_packages.issuperset(item.names)]
@@ -43,6 +44,7 @@ def add_package_facts(
 def announce_upgrades(run: Run) -> None:
     """Note in the report of a dry run which other packages will be upgraded, and what cannot be predicted."""
     for host in run.alive:
+        # The prediction is an optional part of the facts, and may not have been made for this host.
         if not Extra.PACKAGES.is_in(run.facts[host.name]):
             continue
         packages, notes = run.facts[host.name].packages, run.report.hosts[host.name].notes
@@ -61,7 +63,8 @@ def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Exec
         return PackageFacts()
     names = dict.fromkeys(name for item in packages for name in item.names)
 
-    # The script prints its results with the shell function in `TELL`. The nonce tells them from other output.
+    # The script prints its results with a shell function that `TELL` defines. Each result carries the nonce, which
+    # distinguishes it from other output.
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
     body = render_script(
@@ -84,9 +87,10 @@ def parse_answer(answer: PrintedValues) -> PackageFacts:
 
 
 def allow_predicted_removals(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
-    """Return the resources, with permission to remove the packages whose removal was predicted.
+    """Return the resources (desired states), with permission to remove the packages whose removal was predicted.
 
-    If a run has passed the safety checks, the operator has accepted those removals.
+    The permission is safe to give here. A safety check has already stopped the run unless the operator has accepted
+    these removals.
     """
     removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
     if not removed:

@@ -25,11 +25,11 @@ from mesosctl.tasks.mesos.agent import COMPONENT as AGENT
 from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 
 STAGE = MARATHON.stage
-"""The stage of a run before which the principal is changed."""
+"""The stage that sets up Marathon. The principal is changed just before this stage."""
 AUTO_START_SECONDS = 300
 """After how many seconds a stopped agent starts by itself, in case mesosctl dies.
 
-This is well within the 15 minutes for which executors wait for their agent.
+This is well within the 15 minutes that executors wait for their agent before they kill their tasks.
 """
 AUTO_START_FILE = "/run/mesosctl-agent-away"
 """The file that exists on an agent's host while that automatic start is pending."""
@@ -45,7 +45,8 @@ def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
     if is_master_running and principal.find_former_principal(cluster, run.facts) is not None:
         return True
 
-    # Make a dry run of the command that makes a master forget the old principal. If it would run, a master knows it.
+    # Make a dry run of the command that makes a master forget the old principal. The command is reported as pending
+    # only on a master that still knows the old principal.
     results: list[Result] = []
 
     def check_master(host: Host) -> None:
@@ -72,8 +73,8 @@ def announce_change(run: ApplyingRun, cluster: Cluster) -> None:
 def change_principal(run: ApplyingRun, cluster: Cluster) -> None:
     """Restart the services in the order that lets Marathon register with its new principal.
 
-    If a master, agent or Marathon host is missing from the run, nothing is changed and the Marathon hosts are marked as
-    failed. A missing agent would tell the masters the old principal.
+    All master, agent and Marathon hosts must take part in the run. An agent that kept running would tell the masters
+    the old principal. So if a host is missing, nothing is changed, and the Marathon hosts are marked as failed.
     """
     alive = {host.name for host in run.alive}
     missing = [host.name for host in cluster.hosts if host.name not in alive and _is_involved(host)]
@@ -136,12 +137,13 @@ def _resources_to_stop_marathon(run: ApplyingRun, cluster: Cluster, host: Host) 
 def _resources_to_stop_agent(run: ApplyingRun, cluster: Cluster, host: Host) -> list[Resource]:
     """Return the commands that stop the host's agent, and that start it again after `AUTO_START_SECONDS`.
 
-    A background process makes that start, so it happens even if mesosctl dies. Deleting `AUTO_START_FILE` cancels it.
+    A background process on the host waits and then starts the agent, so the agent returns even if mesosctl dies.
+    Deleting `AUTO_START_FILE` cancels the start.
     """
     facts = run.facts[host.name]
     start = f"systemctl start {AGENT.service}" if facts.init == "systemd" else f"/etc/init.d/{AGENT.service} start"
-    # The file has the PID of the shell that stopped the agent, which the background process gets as `$0`. So a process
-    # left by an earlier attempt does nothing.
+    # The shell that stops the agent writes its PID to the file, and passes the same PID to the background process as
+    # `$0`. The process acts only if the two still match. So a process left by an earlier attempt does nothing.
     later = f'sleep {AUTO_START_SECONDS}; [ "$(cat {AUTO_START_FILE})" != $0 ] || {{ rm {AUTO_START_FILE}; {start}; }}'
     return [
         replace(

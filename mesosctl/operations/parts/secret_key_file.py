@@ -1,7 +1,7 @@
-"""Stores the control machine's copy of the keys with which Marathon encrypts the secrets of apps.
+"""Stores the local copy of the keys that Marathon uses to encrypt the secrets of apps.
 
-The control machine is where mesosctl runs. The keys have a file of their own in its state folder, because earlier
-releases drop unknown fields when they rewrite `secrets.json`.
+The copy is a separate file in the cluster's state folder, on the machine where mesosctl runs. It could not be a field
+of `secrets.json` in the same folder, because older mesosctl releases drop unknown fields when they rewrite that file.
 """
 
 from __future__ import annotations
@@ -55,11 +55,11 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
 
 
 def add_secret_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
-    """Return the cluster with the secret keys that this machine and the cluster's servers have.
+    """Return the cluster with the secret keys from this machine and from the cluster's servers.
 
     Servers are the hosts with ZooKeeper, a master or Marathon. Keys on other hosts are ignored, because root on an
-    agent must not be able to add one. With `store`, all keys are saved on this machine, before any host gets or loses
-    one. With `create`, a first key is generated if there is none. Raises MesosctlError.
+    agent must not be able to add a key. With `store`, all keys are saved on this machine, so that a copy exists before
+    the keys on any host are changed. With `create`, a first key is generated if there is none. Raises MesosctlError.
     """
     servers = (
         host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server

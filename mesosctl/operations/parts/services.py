@@ -1,7 +1,8 @@
 """Builds the steps that start, restart and stop the cluster's services.
 
-A `Step` is one stage of a run, with a function that returns the resources (services, files, commands) that each host
-must have in that stage. `start-cluster`, `restart`, `stop-cluster` and other operations apply these steps.
+mesosctl sets up hosts in stages. A `Step` pairs a stage with a function that returns each host's resources for that
+stage. A resource is a desired state, such as a running service or a file's content. `start-cluster`, `restart`,
+`stop-cluster` and other operations apply these steps.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ def make_starting_step(stage: tasks.Stage) -> Step:
 
 
 def outline_resources(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources of a stage for a command that writes none of its files.
+    """Return a stage's resources, for a caller that only inspects them and does not write their files.
 
-    The proxy's password is left out, because such a command may not have it.
+    The resources are computed without the proxy's password, which may not be available to such a caller.
     """
     return tasks.resources_of(stage, _without_proxy_password(cluster), host, facts)
 
@@ -64,8 +65,8 @@ def _list_installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, f
 def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     """Return the names of the services that only `bootstrap` may start.
 
-    Such a service is not enabled yet, and `bootstrap` still has work to do for it: either it has to write the service's
-    unit, or it has to take the service over from an installation that mesosctl did not make.
+    Such a service is not enabled yet, and `bootstrap` still has work to do for it. Either the service's unit file has
+    not been written, or the service belongs to an installation that mesosctl has not taken over yet.
     """
     # `ownership.paths` has the files that mesosctl has already written on this host.
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
@@ -80,16 +81,17 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
 
 
 def make_restart_step(component: Component, request: str) -> Step:
-    """Return the step that restarts a component on all its hosts, in the same order as `bootstrap` would.
+    """Return the step that restarts a component's service on all its hosts, in the same order as `bootstrap` would.
 
-    `request` identifies this restart. A host that an interrupted run has already restarted for it is skipped.
+    `restart_id` identifies this restart. If the step is applied again with the same id, hosts that have already
+    restarted are skipped.
     """
     stage = tasks.get_stage(component.stage)
     marker_path = sh(f"/run/mesosctl-restart-{component.service}")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         services = _list_installed_services(stage, cluster, host, facts)
-        # This command runs once for each `request`, and its `notify` then restarts the service.
+        # This command runs once for each `restart_id`, and its `notify` then restarts the service.
         restart_trigger = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(request)} ]',
@@ -113,7 +115,7 @@ def make_stop_step(component: Component) -> Step:
         if not host.has(component.role):
             return []
         if facts.init == "systemd":
-            # A service that waits for its next start after a failure is not "active", but would run again.
+            # A failed service that is waiting for its automatic restart is not "active", but must be stopped too.
             state = f"systemctl show -p ActiveState --value {sh(f'{component.service}.service')}"
             running_check = f"case $({state}) in inactive | failed) false ;; esac"
             stop = f"systemctl stop {sh(f'{component.service}.service')}"

@@ -1,8 +1,9 @@
-"""Chooses which hosts `patch` and `reboot` handle at the same time.
+"""Chooses which hosts `mesosctl patch` and `mesosctl reboot` handle at the same time.
 
-A host's "turn" consists of its updates and its reboot, and a "batch" is a group of hosts that take their turns
-together. Only hosts that run nothing but an agent share a batch. A batch is limited by how much room the other agents
-have for its tasks, and by how many instances the apps can spare.
+A host's "turn" consists of its updates and its reboot. Before the reboot, the host's agent is drained: its tasks move
+to other agents. A "batch" is a group of hosts that take their turns together. Only hosts that run nothing but an agent
+share a batch. The size of a batch is limited by the free room on the other agents, and by how many instances the apps
+can spare.
 """
 
 from __future__ import annotations
@@ -33,17 +34,18 @@ class Occupancy:
     """The active runs of jobs, by the host name of their agent."""
 
     def plan_drain(self, host: Host) -> Moves | None:
-        """Return what a drain of this host alone would do, or None if it has no registered agent."""
+        """Return what a drain of this host alone would do, or None if the host has no registered agent."""
         if not (host.has(Role.AGENT) and (agent := find_agent_of_host(host, self.agents))):
             return None
         moves = drain_plan.plan_moves(agent, self.agents, self.workloads, original={}, waits_for_room=False)
         return Moves(agent, moves, self.others.get(agent.id, ()), self.runs.get(agent.hostname, ()))
 
     def can_spare(self, plans: Sequence[Moves]) -> bool:
-        """Whether the apps can bear a drain of all these agents together. `plans` has the drain of each agent alone.
+        """Whether the apps can bear a drain of several agents together.
 
-        The joint drain must not kill more tasks of an app than the separate plans announce in total. Nor may it kill
-        more than a tenth of the app's instances, unless the drain of a single agent kills as many.
+        `plans` has a separate drain plan for each of these agents. The joint drain must not kill more tasks of an app
+        than the separate plans kill in total. It also must not kill more than a tenth of the app's instances, unless
+        the drain of a single agent kills as many.
         """
         if len(plans) < 2:
             return True
@@ -62,14 +64,20 @@ class Occupancy:
 
 
 def compute_batch_size(hosts: Sequence[Host], parallel: int) -> int:
-    """Return the size of a full batch: a tenth of the agents, as when services restart, but at most `parallel`."""
+    """Return the size of a full batch: a tenth of the hosts that run only an agent, but at most `parallel`.
+
+    Rolling restarts of services use the same fraction, `1 / BATCHES`.
+    """
     agent_count = sum(not is_server(host) for host in hosts)
     tenth_of_agents = (agent_count + BATCHES - 1) // BATCHES  # rounded up
     return max(1, min(parallel, tenth_of_agents))
 
 
 def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) -> list[Turn]:
-    """Return the first pending turn and the turns that can join it, at most `size`. Each gets a fresh drain plan."""
+    """Return the first pending turn and the turns that can join it, at most `size` in all.
+
+    Each returned turn has a new drain plan, made from `occupancy`.
+    """
     batch: list[Turn] = []
     for planned in pending:
         turn = replace(planned, moves=occupancy.plan_drain(planned.host))
@@ -78,7 +86,7 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
         if len(batch) == size or _goes_alone(batch[0]):
             break
 
-    # Halve the batch until the apps can spare it.
+    # Halve the batch until the apps can bear the drain of all its agents.
     while not occupancy.can_spare([turn.moves for turn in batch if turn.moves]):
         del batch[(len(batch) + 1) // 2 :]
     return batch
@@ -87,8 +95,9 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
 def _goes_alone(turn: Turn) -> bool:
     """Whether the host must have a batch to itself.
 
-    That applies to a host with any role besides the agent, such as the load balancer, because few hosts have those
-    roles. It also applies if the host's drain has to wait, since a deployment may still need the agent.
+    A "server" needs its own batch. That is a host with any role besides the agent, such as the load balancer, and only
+    a few hosts have each such role. A host also needs its own batch if its drain must wait for a deployment, because
+    that deployment may still need the agent.
     """
     return is_server(turn.host) or bool(turn.moves and any(move.waits for move in turn.moves.moves))
 
@@ -96,8 +105,8 @@ def _goes_alone(turn: Turn) -> bool:
 def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
     """Whether the turn may join the batch.
 
-    All turns of a batch must agree in whether their updates restart Docker, and in whether an interrupted run has
-    already drained them.
+    The hosts of a batch must be alike in two ways. The updates restart Docker on all of them or on none. And an
+    interrupted run has already drained all of them or none.
     """
     first = batch[0].needs
     return (
@@ -111,7 +120,8 @@ def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
 def _may_hold_data(turn: Turn) -> bool:
     """Whether the host may store an app's data.
 
-    It may if it has an instance that can run nowhere else, or tasks of other frameworks, or if its tasks are unknown.
-    Two such hosts never share a batch, because they may have replicas of one database, even in different apps.
+    The answer is True if the host has an instance that can run nowhere else, or tasks of other frameworks, or if its
+    tasks are unknown. Two such hosts never share a batch, because they may have replicas of one database, even in
+    different apps.
     """
     return turn.moves is None or bool(turn.down or turn.moves.others)

@@ -1,7 +1,7 @@
 """Asks hosts which OS updates they lack and whether they need a reboot, for `mesosctl patch` and `reboot`.
 
-The script `needs.sh` finds that out on each host. It also reports two marker files, by which an interrupted run can be
-continued.
+The script `needs.sh` finds the answers on each host. It also reports two marker files, which show how far an
+interrupted command had got.
 """
 
 from __future__ import annotations
@@ -24,11 +24,12 @@ from mesosctl.tasks.common.proxy_url import list_package_manager_variables
 from mesosctl.templates.filters import sh
 
 REBOOT_MARKER = "/run/mesosctl-reboot-requested"
-"""A file that exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""
+"""A file that marks a host as still having to reboot. It disappears with the reboot, which empties /run."""
 DRAIN_MARKER = f"{STATE_DIR}/drained-for-patching"
 """A file that exists while `patch` or `reboot` keeps the agent drained. It contains the name of that command.
 
-An agent that its operator has drained has no such file, and so stays drained afterwards.
+These commands return an agent to service only if the file exists. So an agent that the operator has drained stays
+drained.
 """
 ON_REQUEST = "requested"
 """The reason for a reboot that the operator has asked for."""
@@ -63,9 +64,9 @@ class Needs:
 
 
 def make_updates_resource(cluster: Cluster, host: Host, facts: Facts) -> Updates:
-    """Return the resource (a desired state) that installs all OS updates except those of Mesos and ZooKeeper.
+    """Return the resource (a desired state) that installs all OS updates, but holds back Mesos and ZooKeeper.
 
-    Those two are left to `mesosctl upgrade`, which can roll them back.
+    Mesos and ZooKeeper are left to `mesosctl upgrade`, which can roll them back.
     """
     packages = package_versions.map_packages_to_services(
         cluster, host, facts, software=package_versions.CLUSTER_SOFTWARE
@@ -82,7 +83,7 @@ def gather_needs(run: Run, facts: Mapping[str, Facts], *, with_updates: bool) ->
     """
 
     def program(host: Host) -> str:
-        # A reboot alone asks no package manager, and so needs no proxy.
+        # Without updates, the script does not call the package manager, and so needs no proxy settings.
         resource = make_updates_resource(run.cluster, host, facts[host.name]) if with_updates else Updates(manager="")
         held = " ".join(resource.held)
         variables = {"requested": REBOOT_MARKER, "drained": DRAIN_MARKER, "manager": resource.manager, "held": held}

@@ -29,7 +29,7 @@ from mesosctl.tasks.status import HostStatus
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PatchPlan(Plan):
     turns: Sequence[Turn]
-    """The hosts that have something to do, in the planned order."""
+    """A turn for each host that needs updates, a reboot or the end of a drain, in the planned order."""
     is_resumed: bool
     """Whether this continues an interrupted run."""
     batch_size: int
@@ -39,14 +39,15 @@ class PatchPlan(Plan):
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Patched(Outcome):
     rebooted: Sequence[str]
+    """The names of the hosts that were rebooted."""
 
 
 @dataclass
 class Patch(Operation[PatchPlan, Patched]):
     """Updates and reboots the selected hosts.
 
-    With `with_updates` (`patch`), it installs updates and reboots the hosts that need it. Without (`reboot`), it
-    reboots all of them.
+    `mesosctl patch` sets `with_updates`: the operation installs updates, and reboots the hosts that need a reboot. For
+    `mesosctl reboot`, it installs nothing and reboots all selected hosts.
     """
 
     with_updates: bool
@@ -80,8 +81,8 @@ class Patch(Operation[PatchPlan, Patched]):
     def impact(self, plan: PatchPlan, context: ClusterReader) -> Impact:
         """Declare which apps may be broken afterwards.
 
-        These are only the apps that lose tasks on an agent that was drained before, and so stays drained. All other
-        apps must work again when their host returns.
+        An agent that was already drained before this operation stays drained. So an app that loses tasks on such an
+        agent may not recover. All other apps must work again when their host returns.
         """
         drain_plans = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
         return Impact(interrupted={app for moves in drain_plans for app in moves.killed})
@@ -113,15 +114,16 @@ class Patch(Operation[PatchPlan, Patched]):
         refuse(problems, context.accepted, command=self.action)
 
     def _choose_batches(self, plan: PatchPlan, context: ClusterWriter) -> Iterator[tuple[turn.Batch, int]]:
-        """Yield each batch, with the number of hosts that came before it.
+        """Yield each batch, with the number of hosts that are already done.
 
-        A batch is chosen only when the previous one is done and all servers work again.
+        A batch is chosen only when the previous batch is done and all servers work again.
         """
         pending = list(plan.turns)
         while pending:
             cluster_status = turn.wait_until_working(context, _list_servers(context), self.timeout)
             done = len(plan.turns) - len(pending)
-            # The leaders may have changed, so order the remaining hosts again.
+            # Leaders are rebooted after the other servers. The leaders may have changed, so sort the remaining hosts
+            # again.
             if done:
                 pending = planning.order_remaining_turns(pending, {host.host: host for host in cluster_status.hosts})
 
@@ -134,7 +136,7 @@ class Patch(Operation[PatchPlan, Patched]):
             yield batch, done
 
     def _run_batch(self, batch: turn.Batch, context: ClusterWriter) -> list[str]:
-        """Lock and check the batch's hosts, take them through their turns, and return the names of those rebooted."""
+        """Lock and check the batch's hosts, and update and reboot them. Return the names of the rebooted hosts."""
         servers = _list_servers(context)
         # Lock the selected servers again with each batch, so that their locks do not expire during a long operation.
         context.lock_hosts([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
@@ -164,7 +166,11 @@ def _list_servers(context: ClusterReader) -> list[Host]:
 
 
 def _adjust_for_reboot(current: needs.Needs, is_resumed: bool) -> needs.Needs:
-    """Return a host's needs as `reboot` sees them: it must reboot, unless the interrupted run has rebooted it."""
+    """Return a host's needs for `mesosctl reboot`.
+
+    Every host must reboot. But if an interrupted run is resumed, only the hosts whose reboot request is still pending
+    must reboot.
+    """
     return replace(current, reboot=needs.ON_REQUEST if current.is_requested or not is_resumed else "")
 
 

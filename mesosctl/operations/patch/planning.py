@@ -1,7 +1,7 @@
-"""Decides in what order `patch` and `reboot` handle the hosts, and what their apps will notice.
+"""Decides in what order `mesosctl patch` and `reboot` handle the hosts, and which apps will be affected.
 
-A host's "turn" consists of its OS updates and its reboot, for which its agent is drained. Here, a "server" is a host
-with any role besides the agent.
+A host's "turn" consists of its OS updates and its reboot. Before the reboot, the host's agent is drained: its tasks
+move to other agents. Here, a "server" is a host with any role besides the agent.
 """
 
 from __future__ import annotations
@@ -27,15 +27,14 @@ class Turn:
 
     @property
     def down(self) -> list[str]:
-        """The apps and pods that lose an instance during the reboot, because that instance can only run on this
-        host.
-        """
+        """The apps and pods that lose an instance during the reboot, because it cannot run on any other host."""
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
     def find_refusals(self) -> Iterator[Problem]:
         """Yield the problems that stop this turn unless the operator accepts them.
 
-        There are two: the host's updates cannot be listed, or some of its tasks would fit on no other agent.
+        Two problems are possible: the host's updates cannot be listed, or some of the host's tasks would fit on no
+        other agent.
         """
         if self.needs.unread:
             yield Problem(
@@ -66,8 +65,8 @@ def is_server(host: Host) -> bool:
 def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list[Turn]:
     """Return the turns in their planned order.
 
-    First comes a host whose turn was interrupted, or else the canary: the host whose loss would hurt least, among those
-    that get updates. The rest follow as `order_remaining_turns` sorts them.
+    If a host's turn was interrupted, that host comes first. Otherwise the first host serves as a canary: it is the
+    least important of the hosts that get updates. The other turns follow as `order_remaining_turns` sorts them.
     """
 
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
@@ -96,5 +95,6 @@ def order_remaining_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStat
 
 def _count_leaderships(status: HostStatus | None) -> int:
     """Return how many of the host's services are the leader of their kind."""
+    # `standings` has what each service on the host reports about itself, including whether it is the leader.
     standings = status.standings.values() if status else ()
     return sum(standing.state.leads for standing in standings)

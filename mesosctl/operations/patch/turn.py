@@ -1,6 +1,6 @@
 """Updates and reboots one batch of hosts, for `mesosctl patch` and `mesosctl reboot`.
 
-A host's "turn" consists of its OS updates and, where one is needed, a reboot. Its agent is drained for the reboot,
+A host's "turn" consists of its OS updates and, if needed, a reboot. Before the reboot, the host's agent is drained,
 which means that its tasks move to other agents. A turn ends when the host's services and apps work again. Marker files
 on the hosts (see `needs.py`) let a later run continue after an interruption.
 """
@@ -29,6 +29,7 @@ from mesosctl.support.polling import wait_until
 from mesosctl.support.text import host_list
 
 POLL = 1.0
+"""The seconds between two polls."""
 FAILURE_ADVICE = "the remaining hosts were not changed. Fix this, then run the same command again"
 
 REQUEST_REBOOT = Command(
@@ -83,9 +84,10 @@ class Batch:
         return [turn.host for turn in self.turns]
 
     def take_turns(self, servers: Sequence[Host]) -> list[str]:
-        """Update, drain and reboot the hosts as needed, and return the names of those that were rebooted.
+        """Update, drain and reboot the hosts as needed, and return the names of the rebooted hosts.
 
-        It returns when these hosts, the `servers` and the affected apps work again. Raises MesosctlError otherwise.
+        `servers` are the cluster's hosts with a role besides the agent. The method returns when the batch's hosts, the
+        servers and the affected apps work again. Raises MesosctlError if they do not recover in time.
         """
         needs_by_host = {turn.host.name: turn.needs for turn in self.turns}
         ready_before = self._count_ready_instances()
@@ -119,8 +121,8 @@ class Batch:
     def _gather_needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
         """Ask the hosts whether they need a reboot or are drained, and return the answers by host name.
 
-        With `of_all`, a host that cannot be reached raises MesosctlError. Otherwise that host is missing from the
-        result.
+        With `require_all_answers`, a host that cannot be reached raises MesosctlError. Otherwise that host is missing
+        from the result.
         """
         with self.context.on(*hosts).open_run() as run:
             answers = needs.gather_needs(run, self.context.facts, with_updates=False)
@@ -131,15 +133,16 @@ class Batch:
     def _drain_agents(self, turns: Sequence[Turn]) -> None:
         """Move the tasks of these hosts to other agents.
 
-        The agents are drained one at a time, because two drains cannot scale the same app. Agents with tasks that
-        cannot move are drained last.
+        A drain scales apps up and back down, and two drains must not scale the same app at once. So the agents are
+        drained one at a time. Agents with tasks that cannot move are drained last.
         """
         plans = [(turn.host, turn.moves) for turn in turns if turn.moves]
         plans.sort(key=lambda host_and_moves: bool(host_and_moves[1].killed))
         if not plans:
             return
 
-        # Mark the agents that are in service now. Only those are put back in service afterwards.
+        # Write the drain marker on the agents that are in service now. Only marked agents are put back in service
+        # afterwards.
         with self.context.apis() as apis:
             agents = apis.master().agents()
         in_service: list[Host] = []
@@ -170,8 +173,8 @@ class Batch:
 
     def _reboot_hosts(self, hosts: Sequence[Host]) -> None:
         """Reboot the hosts, and wait until they answer again. Raises MesosctlError on timeout."""
-        # The marker file disappears with the reboot. Its content distinguishes this attempt from an earlier one that
-        # did not reboot the host.
+        # The marker file disappears with the reboot. It contains a random id, so that a marker left by an earlier,
+        # failed attempt does not make this attempt skip the reboot.
         attempt = secrets.token_hex(4)
         # The delay lets our program finish first. A systemd unit of its own keeps the command alive after our SSH
         # session has closed.
@@ -183,7 +186,7 @@ class Batch:
         command = Command(name="reboot", check=check, apply=f"echo {attempt} >{needs.REBOOT_MARKER} && {start}")
         apply_quietly(self.context.on(*hosts), command)
 
-        # A host's lock does not survive its reboot.
+        # mesosctl's lock on a host does not survive the reboot, so stop counting these locks as held.
         if lock := self.context.lock:
             lock.held.difference_update(host.name for host in hosts)
 
@@ -202,7 +205,7 @@ class Batch:
         )
 
     def _count_ready_instances(self) -> dict[str, int]:
-        """Return the number of ready instances of each app and pod, up to the number that it asks for."""
+        """Return the number of ready instances of each app and pod, but at most its configured number of instances."""
         return {id: min(app.wanted, app.ready_count) for id, app in self._read_workloads().items()}
 
     def _read_workloads(self) -> dict[str, AppState]:
@@ -215,7 +218,8 @@ class Batch:
     def _wait_for_apps(self, before: dict[str, int]) -> None:
         """Wait until the apps of these hosts have as many ready instances as `before`.
 
-        Otherwise the next host might go down with the only other replica of a database that is still starting here.
+        For example, one replica of a database may still be starting here. Without the wait, the next batch might reboot
+        the host of the only other replica.
         """
         lagging = sorted({move.app for turn in self.turns if turn.moves for move in turn.moves.moves})
 
@@ -236,7 +240,7 @@ class Batch:
         )
 
     def _wait_or_fail(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
-        """Poll until `holds()` is true. On timeout, raise MesosctlError with the message from `what()`."""
+        """Poll until `condition()` is true. On timeout, raise MesosctlError with the text from `make_message()`."""
         # Requests fail while the host is down, or a leader is being elected.
         if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
             raise MesosctlError(what(), fix=f"{advice}; {FAILURE_ADVICE}")
