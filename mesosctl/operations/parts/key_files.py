@@ -296,15 +296,15 @@ def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[
     return tuple(line for line in keys_of_servers[0] if all(line in lines for lines in keys_of_servers))
 
 
-def _adopt_successor(path: Path, cluster: str) -> None:
+def _adopt_successor(path: Path, cluster_name: str) -> None:
     """Put the staged successor of the key at `path` in its place."""
     _successor_path(path).replace(path)
     sync_folder(path.parent)
-    _ensure_key_pair(path, cluster)
+    _ensure_key_pair(path, cluster_name)
     _public_path(_successor_path(path)).unlink(missing_ok=True)
 
 
-def _ensure_key_pair(path: Path, cluster: str) -> None:
+def _ensure_key_pair(path: Path, cluster_name: str) -> None:
     """Create a key pair if there is no private key, and the public key if it is missing or does not match."""
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -322,7 +322,7 @@ def _ensure_key_pair(path: Path, cluster: str) -> None:
             "is not a private key", where=str(path), fix="restore it, or move it away and run: mesosctl keys push"
         ) from None
 
-    line = f"{_format_public_key(key, cluster)}\n"
+    line = f"{_format_public_key(key, cluster_name)}\n"
     is_operator_key = path.name.startswith(ClusterState(path.parent).operator_key.name)
     if is_operator_key:
         # Hosts have the keys of several operators, so the comment tells whose key this is.
@@ -331,21 +331,21 @@ def _ensure_key_pair(path: Path, cluster: str) -> None:
         write_private(_public_path(path), line)
 
 
-def _derive_public_key(private: str, cluster: str) -> str:
+def _derive_public_key(private: str, cluster_name: str) -> str:
     """Return the public half of a private key, or "" if the text is not a private key."""
     from cryptography.hazmat.primitives import serialization
 
     try:
-        return _format_public_key(serialization.load_ssh_private_key(private.encode(), password=None), cluster)
+        return _format_public_key(serialization.load_ssh_private_key(private.encode(), password=None), cluster_name)
     except ValueError:
         return ""
 
 
-def _format_public_key(key: SSHPrivateKeyTypes, cluster: str) -> str:
+def _format_public_key(key: SSHPrivateKeyTypes, cluster_name: str) -> str:
     from cryptography.hazmat.primitives import serialization
 
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
-    return f"{public.decode()} mesosctl-{cluster}"
+    return f"{public.decode()} mesosctl-{cluster_name}"
 
 
 def _note_replaced(state: ClusterState, public: str) -> None:

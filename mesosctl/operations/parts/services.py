@@ -80,7 +80,7 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
     return [name for name in not_enabled if name in foreign or unwritten.intersection(unit_paths(name))]
 
 
-def make_restart_step(component: Component, request: str) -> Step:
+def make_restart_step(component: Component, restart_id: str) -> Step:
     """Return the step that restarts a component's service on all its hosts, in the same order as `bootstrap` would.
 
     `restart_id` identifies this restart. If the step is applied again with the same id, hosts that have already
@@ -94,8 +94,8 @@ def make_restart_step(component: Component, request: str) -> Step:
         # This command runs once for each `restart_id`, and its `notify` then restarts the service.
         restart_trigger = Command(
             name=f"restart of {component.service}",
-            check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(request)} ]',
-            apply=f"printf %s {sh(request)} >{marker_path}",
+            check=f'[ "$(cat {marker_path} 2>/dev/null)" = {sh(restart_id)} ]',
+            apply=f"printf %s {sh(restart_id)} >{marker_path}",
             notify=(component.service,),
         )
         return [restart_trigger, *services] if services else []

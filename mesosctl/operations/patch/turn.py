@@ -239,11 +239,11 @@ class Batch:
             "`mesosctl app list` says why",
         )
 
-    def _wait_or_fail(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
+    def _wait_or_fail(self, condition: Callable[[], bool], make_message: Callable[[], str], advice: str) -> None:
         """Poll until `condition()` is true. On timeout, raise MesosctlError with the text from `make_message()`."""
         # Requests fail while the host is down, or a leader is being elected.
-        if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
-            raise MesosctlError(what(), fix=f"{advice}; {FAILURE_ADVICE}")
+        if not wait_until(condition, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
+            raise MesosctlError(make_message(), fix=f"{advice}; {FAILURE_ADVICE}")
 
 
 def _format_host_names(hosts: Sequence[Host]) -> str:
