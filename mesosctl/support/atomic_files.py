@@ -1,7 +1,7 @@
-"""Replaces local files atomically, so that readers see either the old content or the new, and never a part.
+"""Replaces local files atomically, so that readers see either the old or the new content, and never a partial file.
 
-The new content is written to a hidden temporary file in the same folder, which is then renamed. All functions raise
-OSError if that fails.
+The new content is written to a hidden temporary file in the same folder, and that file is then renamed. All functions
+raise OSError if writing or renaming fails.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from mesosctl.shared.durable_folders import sync_folder
 
 @contextmanager
 def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[BinaryIO]:
-    """Yield a new file, which replaces `path` if the block succeeds, and is deleted otherwise.
+    """Yield a new file to write to. It replaces `path` if the `with` block succeeds, and is deleted otherwise.
 
     The umask applies to `mode`. With `sync`, the content is flushed to the disk before the rename, and the rename is
     flushed before the `with` statement ends.
@@ -45,10 +45,10 @@ def replacing(path: Path, *, mode: int = 0o666, sync: bool = True) -> Iterator[B
 
 @contextmanager
 def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
-    """Like `replacing`, but for a large file, whose writer may be killed and leave its temporary file behind.
+    """Like `replacing`, but first delete any temporary files that killed writers have left behind for `path`.
 
-    Such abandoned files are deleted first. To show that it is still alive, a writer holds a lock on its temporary file
-    until the rename.
+    This is worthwhile for large files. Each writer holds a lock on its temporary file until the rename, so a file
+    without a lock is abandoned.
     """
     for unfinished in path.parent.glob(f".{glob.escape(path.name)}.{'[0-9a-f]' * 8}"):
         with suppress(OSError):
@@ -58,14 +58,15 @@ def replacing_large(path: Path, *, mode: int) -> Iterator[BinaryIO]:
         # `replacing` closes the file before it renames it. A second descriptor keeps the lock until after the rename.
         lock = os.dup(file.fileno())
         until_renamed.callback(os.close, lock)
-        # On a file system without locks, this fails for every writer, and no file is ever taken to be abandoned.
+        # A file system may not support locks. Then `_remove_if_abandoned` cannot take the lock either, and deletes
+        # nothing.
         with suppress(OSError):
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield file
 
 
 def _remove_if_abandoned(unfinished: Path) -> None:
-    """Delete a temporary file unless its writer still holds the lock, in which case OSError is raised.
+    """Delete a temporary file that no writer has locked. Raise OSError if the file is locked.
 
     An empty file is kept, because its writer may have just created it and be about to take the lock.
     """

@@ -1,10 +1,10 @@
-"""Decides which of a cluster's certificates expire soon, and words the warning about them.
+"""Decides which of a cluster's certificates expire soon, and builds the warning about them.
 
-There are three kinds of certificate: a host's own, that of the CA (`AUTHORITY`), and those with which the ingress, the
-cluster's load balancer, serves apps.
+There are three kinds of certificate. `HOST` is a host's own certificate, and `AUTHORITY` is the certificate of the
+cluster's CA. `INGRESS` is a certificate that the cluster's load balancer (the ingress) presents to the clients of apps.
 
-This is not part of `mesosctl.model`, because every HTTP client needs it. A command that reads no inventory would
-otherwise have to load the declarations of all inventory keys.
+This module is outside `mesosctl.model` to keep imports light. Every HTTP client needs it, and importing
+`mesosctl.model` would load the declarations of all inventory keys, even in a command that reads no inventory.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ NOTICE = timedelta(days=90)
 INGRESS_NOTICE = timedelta(days=21)
 """How long before its expiry a certificate of the ingress is reported.
 
-This is shorter than `NOTICE`, because certificates from public CAs are often valid for only 90 days.
+This is shorter than `WARNING_PERIOD`, because certificates from public CAs are often valid for only 90 days.
 """
 LAST_DAYS = timedelta(days=14)
-"""How long before a certificate's expiry the cluster is no longer shown as healthy."""
+"""If a certificate expires within this time, the cluster is no longer shown as healthy."""
 
 
 @frozen()
@@ -42,7 +42,7 @@ class Expiry:
 class Ending:
     """A warning that one kind of certificate expires soon on some hosts.
 
-    If the certificate has already expired on any host, `hosts` lists only the hosts on which it has.
+    If some of the certificates have already expired, `hosts` lists only the hosts with an expired certificate.
     """
 
     kind: str
@@ -57,7 +57,7 @@ class Ending:
 
 
 def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
-    """Yield an `Ending` for each kind of certificate that expires soon on any host, beginning with the CA."""
+    """Yield a warning for each kind of certificate that expires soon on any host, beginning with the CA."""
     for kind, subject, notice in (
         (AUTHORITY, "the certificate authority", NOTICE),
         (HOST, "the certificate", NOTICE),
@@ -80,7 +80,7 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         hosts = expired or tuple(expiry_by_host)
         message = f"{subject} {when} on {first_expiry:%Y-%m-%d}"
 
-        # If the date does not apply to all of the hosts, list those to which it does.
+        # The message gives only the earliest date. If some hosts have a later date, say which hosts have the earliest.
         first_hosts = [host for host in hosts if expiry_by_host[host].date() == first_expiry.date()]
         if len(first_hosts) < len(hosts):
             message += f" ({host_list(first_hosts, width=40)}; later on the other hosts)"

@@ -1,10 +1,11 @@
 """The decorator `@frozen()`, which is `@dataclass(frozen=True, slots=True)` with a shorter import time.
 
-The standard decorator generates and compiles six methods as soon as a class is defined. `bootstrap` defines about 250
-dataclasses before it contacts a host. This decorator compiles only `__init__`, and only when the first instance is
-created. The other five methods are ordinary functions. `field`, `fields`, `replace` and `asdict` work as usual.
+The standard decorator generates and compiles six methods as soon as a class is defined, and the command
+`mesosctl bootstrap` defines about 250 dataclasses before it contacts a host. This decorator compiles only `__init__`,
+and only when the first instance is created. The other five methods are ordinary functions. `field`, `fields`, `replace`
+and `asdict` work as usual.
 
-With the standard decorator in its place, `bootstrap` needs a fifth more CPU time to reach its first connection:
+With the standard decorator, `bootstrap` needs a fifth more CPU time to reach its first connection:
 
     decorator     minimum    median
     @frozen        861 ms   1090 ms
@@ -12,7 +13,8 @@ With the standard decorator in its place, `bootstrap` needs a fifth more CPU tim
 
 These are 20 alternating runs of each, for five hosts, with Python 3.11 and cached bytecode on a busy two-core machine.
 To repeat the measurement, let `frozen` return the standard decorator in a copy of the package, and make
-`socket.socket.connect` and `connect_ex` end the process. This module is worth keeping while it saves more than a tenth.
+`socket.socket.connect` and `connect_ex` end the process. This module is worth keeping as long as it saves more than a
+tenth of that CPU time.
 """
 
 from __future__ import annotations
@@ -33,7 +35,8 @@ def frozen(*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
     """
 
     def decorate(declared: type[Kind]) -> type[Kind]:
-        # For a class without a docstring, `dataclass` would spend time on deriving one from the signature.
+        # Give the class a docstring. Otherwise `dataclass` would spend time on generating one from the class's
+        # signature.
         declared.__doc__ = declared.__doc__ or declared.__name__
 
         # With these options, `dataclass` collects the fields and adds the slots, but compiles nothing.
@@ -118,7 +121,9 @@ def _write_parameter(member: Field[Any]) -> str:
 
 
 def _write_initial_value(member: Field[Any]) -> str | None:
-    """Return the source of the value that `__init__` gives a field, or None if that is left to `__post_init__`."""
+    """Return the source of the value that `__init__` assigns to a field, or None if `__post_init__` must set the
+    field.
+    """
     name = member.name
     if member.default_factory is not MISSING:
         return f"_factory_{name}() if {name} is _missing else {name}" if member.init else f"_factory_{name}()"
@@ -139,7 +144,9 @@ def _refuse_change(self: object, name: str, *_: object) -> None:
 
 
 def _restore_slots(self: object, state: tuple[None, dict[str, object]]) -> None:
-    """Fill a new instance for `copy` or `pickle`, which would otherwise run into the refusing `__setattr__`."""
+    """Fill a new instance for `copy` or `pickle`. Their default method uses `__setattr__`, which raises an error
+    here.
+    """
     _, slots = state
     for name, value in slots.items():
         object.__setattr__(self, name, value)

@@ -39,9 +39,9 @@ class InvisibleCharacter(NamedTuple):
 
 
 def decode_text(data: bytes, errors: str = "strict") -> str:
-    """Decode a file's content as UTF-8, or as UTF-16 if it has that byte-order mark, as files from Windows may.
+    """Decode a file's content as UTF-8, or as UTF-16 if it begins with a UTF-16 byte-order mark.
 
-    Raise UnicodeDecodeError if it is neither.
+    Files from Windows may be in UTF-16. Raise UnicodeDecodeError if the content cannot be decoded.
     """
     return data.decode("utf-16" if detect_utf16(data) else "utf-8-sig", errors)
 
@@ -97,12 +97,12 @@ def without_unprintable(text: str) -> str:
 
 
 def quoted_if_unprintable(name: str) -> str:
-    """Return a name from a host, such as a file name, in quotes and with escapes if it has unprintable characters."""
+    """Return a name that a host has reported, such as a file name. Quote and escape it if it is not printable."""
     return name if name.isprintable() else repr(name)
 
 
 def bracket_ipv6(address: str) -> str:
-    """Return an address in the form that can be followed by `:port`, which for IPv6 is in brackets."""
+    """Return an address to which `:port` can be appended. An IPv6 address is put in brackets."""
     return f"[{address}]" if ":" in address else address
 
 
@@ -137,10 +137,10 @@ def list_some(names: Sequence[str], kind: str) -> str:
 
 
 def host_list(names: Iterable[str], width: int) -> str:
-    """Return host names in about `width` characters at most.
+    """Return a list of host names that is at most about `width` characters long.
 
-    Consecutive names are joined into ranges such as `h1-h3`. If that is still too long, the list is cut off and ends
-    with the number of hosts.
+    Consecutive names are joined into ranges such as `h1-h3`. If the list is still too long, it is cut off and ends with
+    the number of hosts.
     """
     names = list(names)
     parts = host_ranges(names)
@@ -157,7 +157,7 @@ def host_list(names: Iterable[str], width: int) -> str:
 
 
 def versions_text(versions: Mapping[str, str]) -> str:
-    """Return the version that all hosts have, or else which hosts have which: `0.1.0 on h1; 0.2.0 on h2, h3`."""
+    """Return the version if all hosts have the same, or else a list such as `0.1.0 on h1; 0.2.0 on h2, h3`."""
     hosts: dict[str, list[str]] = {}
     for name, version in versions.items():
         hosts.setdefault(version, []).append(name)
@@ -167,7 +167,7 @@ def versions_text(versions: Mapping[str, str]) -> str:
 
 
 def host_ranges(names: Sequence[str]) -> list[str]:
-    """Return the names, with each run of consecutively numbered ones joined into a range: `h1-h3`, `10.0.0.1-3`."""
+    """Return the names, with consecutively numbered names joined into ranges such as `h1-h3` or `10.0.0.1-3`."""
     runs: list[tuple[str, str]] = []  # the first and the last name of each run
     for name in names:
         if runs:
@@ -203,5 +203,5 @@ def _format_range(first: str, last: str) -> str:
 
 
 def _follows(before: str, after: str) -> bool:
-    """Return whether the number `after` is the next one after `before`, with the same padding with zeros."""
+    """Return whether the number `after` is `before` plus one, with the same zero padding."""
     return int(after) == int(before) + 1 and (len(after) == len(before) or not before.startswith("0"))

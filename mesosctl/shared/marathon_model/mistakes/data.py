@@ -1,8 +1,8 @@
-"""Finds definitions of apps and pods whose clients would sooner or later find data missing.
+"""Finds changes to apps and pods that would separate clients from their data.
 
-There are two cases. An instance writes to a directory of its host, and may restart on another host. Or a new, empty
-persistent volume appears behind a VIP (a virtual IP that balances clients over instances) that already serves data.
-`marathon_model.review` runs these checks, and shows each `Notice` to the user.
+There are two cases. First, an instance writes to a directory of its host, but may restart on another host. Second, a
+VIP (a virtual IP that balances clients over instances) already serves data, and a change puts a new, empty persistent
+volume behind the same VIP. `marathon_model.review` runs these checks, and shows each resulting `Notice` to the user.
 
 A `RunSpec` is an app or a pod. It is `resident` if it has persistent volumes.
 """
@@ -20,13 +20,11 @@ from mesosctl.shared.marathon_model.mistakes.notice import Notice
 from mesosctl.shared.marathon_model.names import vip_labels
 
 _NOT_DATA = ("/dev", "/proc", "/sys", "/run", "/var/run")
-"""Directories of the host that hold devices and runtime state. They contain no data that could be left behind."""
+"""Host directories for devices and runtime state. They contain no data that could be left behind."""
 
 
 def check_host_paths(spec: RunSpec) -> Iterator[Notice]:
-    """Yield a notice for each writable host directory that an instance would leave behind on moving to another
-    agent.
-    """
+    """Yield a notice for each writable host directory that an instance would leave behind if it changed hosts."""
     # Persistent volumes and hostname constraints both keep an instance on its agent.
     if spec.resident or any(map(_pins_to_one_host, spec.constraints)):
         return
@@ -58,15 +56,17 @@ def _pins_to_one_host(constraint: Constraint) -> bool:
     if constraint.fieldName not in ("hostname", "@hostname") or not constraint.value:
         return False
     if constraint.operator == "LIKE":
-        # A regular expression without special characters matches only one name. A dot is taken literally.
+        # A regular expression without special characters matches only one name. Dots are not counted as special,
+        # because they are normal in host names.
         return set(constraint.value.replace("\\.", ".")).isdisjoint("|*+?[{\\")
     return constraint.operator in ("IS", "CLUSTER")
 
 
 class DataBehindVips:
-    """Knows which VIPs in a tree of groups lead to persistent volumes, and warns when an empty volume joins them.
+    """Warns when a change puts an empty volume behind a VIP that already serves data.
 
-    `with_volumes` is a function that counts the instances of an app or a pod that already have volumes.
+    `root` is the tree of groups before the change. `with_volumes` is a function that counts the instances of an app or
+    a pod that already have volumes.
     """
 
     def __init__(self, root: Group, with_volumes: Callable[[RunSpec], int]) -> None:
@@ -95,7 +95,7 @@ class DataBehindVips:
 
     @cached_property
     def _holders(self) -> dict[str, list[str]]:
-        """The ids of the apps and pods that have data behind each VIP."""
+        """For each VIP, the ids of the apps and pods behind it that already have persistent volumes."""
         holders: dict[str, list[str]] = {}
         for spec in collect_run_specs(self._root).values():
             if spec.resident and self._count_instances_with_volumes(spec):

@@ -1,8 +1,9 @@
 """Finds the fields of an app, pod or group definition that Marathon ignores or drops when it parses the JSON.
 
 These fields are missing from the parsed definition, so the checks look at the `raw` JSON as the user wrote it.
-`marathon_model.review` calls `check_lost_fields`, and shows each `Notice` to the user. The code `NO_EFFECT` makes a
-notice a warning. The other codes used here mark a probable mistake.
+`marathon_model.review` calls `check_lost_fields`, and shows each resulting `Notice` to the user. A notice with the code
+`NO_EFFECT` is only a warning. The other codes used here mark a probable mistake, which the user must fix or explicitly
+accept.
 """
 
 from __future__ import annotations
@@ -35,7 +36,9 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
     own_fields = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
     yield from (_make_unknown_field_notice(kind, field, spec) for field in find_unknown_fields(kind, own_fields))
     for ignored in find_ignored_fields(kind, own_fields):
-        if ignored.path != "/residency":  # Marathon itself writes it into every export
+        # Marathon itself adds `residency` to the definitions that it returns, so the user is not warned about that
+        # field.
+        if ignored.path != "/residency":
             yield Notice(Code.NO_EFFECT, ignored.path, f"is ignored. {ignored.message}")
 
     if isinstance(spec, App):
@@ -50,13 +53,16 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
 def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
-    A misspelt field is a probable mistake. So is a misplaced field, or a field of Docker Compose or Kubernetes, unless
-    it only asks for what happens anyway. Any other name gets a warning.
+    A misspelt field is a probable mistake. A misplaced field, or a field of Docker Compose or Kubernetes, is usually a
+    probable mistake too. It is only a warning if Marathon would do the same without it, as with `restart: always`. A
+    name that resembles nothing known is also a warning.
     """
-    # `field.within` is the path of the enclosing object, and `field.siblings` are the names that are valid in it.
+    # `field.within` is the path of the enclosing object, and `field.siblings` are the names that are valid in that
+    # object.
     equivalent = find_equivalent(kind, field.within, field.name)
     if suggestion := find_closest_name(field.name, field.siblings):
-        # A known equivalent beats a similar name: periodSeconds only looks like gracePeriodSeconds.
+        # Prefer the translation of another tool's field to a similar name. For example, Kubernetes' periodSeconds looks
+        # like gracePeriodSeconds, but means intervalSeconds.
         if equivalent and equivalent.field and equivalent.field in field.siblings:
             suggestion = equivalent.field
         return Notice(
@@ -77,7 +83,7 @@ def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | No
 
 
 def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
-    """Return whether an unknown field only asks for what happens anyway. An empty or false value asks for nothing."""
+    """Return whether an unknown field asks only for what Marathon does anyway, or has an empty or false value."""
     if field.name in _INSTANCE_COUNT_FIELDS:
         return spec is not None and field.value == spec.instances
     if field.name in ("restart", "restartPolicy"):
@@ -91,8 +97,9 @@ def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
         message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
         yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK_ADVICE)
 
-    # Without `requirePorts`, the numbers in `ports` are opened on the ingress (the cluster's load balancer), and the
-    # task gets random ports in $PORT0, $PORT1 … An app that never reads those variables expects the numbers in `ports`.
+    # Without `requirePorts`, the numbers in `ports` are the ports on which the ingress (the cluster's load balancer)
+    # listens. The task itself gets random ports, in $PORT0, $PORT1 and so on. If the app never reads those variables,
+    # its author probably expects the task to get the numbers in `ports`.
     expects_fixed_ports = any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app)
     if expects_fixed_ports:
         has_image = bool(app.container and app.container.docker)
@@ -106,8 +113,8 @@ def _check_ports_on_host_network(raw: Json, app: App) -> Iterator[Notice]:
 def _check_ports_on_container_network(raw: Json) -> Iterator[Notice]:
     """Yield notices for port settings that are dropped because the app has a container network.
 
-    Definitions exported from Marathon 1.4 repeat the service ports of their mappings in `ports` and `portDefinitions`.
-    That is harmless, and is not reported.
+    Definitions exported from Marathon 1.4 have port mappings, and also repeat the service ports in `ports` and
+    `portDefinitions`. Such a repetition is harmless, and is not reported.
     """
     message = "is only for the host's network, and is dropped"
     has_mappings = any(_find_port_mapping_field(raw))

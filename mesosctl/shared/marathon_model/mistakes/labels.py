@@ -1,17 +1,16 @@
-"""Finds labels of an app or a pod that ask for a host name, a service port or a VIP, and would not get it.
+"""Finds labels of an app or a pod that ask for a host name, a service port or a virtual IP (VIP), but would not work.
 
-`marathon_model.review` runs the public functions. Each yields a `Notice` per problem, with a correction if it can guess
-one. Words used here:
+`marathon_model.review` runs the public functions. Each yields a `Notice` per problem, with a correction if one can be
+guessed.
 
-    ingress         the cluster's HAProxy load balancer. It reads marathon-lb's labels: `HAPROXY_GROUP` for a whole
-                    app, and labels such as `HAPROXY_0_VHOST` for the port with that index.
-    ending          the part of such a label after the prefix and the index, such as `VHOST`
-    route           what these labels ask for one port of an app. `compute_exposure` parses them into routes.
-    owner           the app and the port index of a route. The apps of one deployment group count as one app.
-    service port    the port on which the ingress listens for a route
-    group           a value of `HAPROXY_GROUP`, such as `external`, which selects the load balancers that serve a port.
-                    The class `Group` is something else: a folder in Marathon's tree of apps, whose top is `root`.
-    VIP             a virtual IP, requested by a label such as `VIP_0` on the port itself
+Most checks concern the ingress, the cluster's HAProxy load balancer, which reads the same labels as marathon-lb:
+
+    HAPROXY_GROUP=external              selects the load balancers that serve the app
+    HAPROXY_0_VHOST=shop.example.com    gives a host name to the app's port with the index 0
+    HAPROXY_0_PORT=10001                sets that port's service port, on which the ingress listens for it
+
+`compute_exposure` parses these labels into a "route" for each port of the app. A route's `groups` are its values of
+`HAPROXY_GROUP`. They have nothing to do with the class `Group`, which is a folder in Marathon's tree of apps.
 """
 
 from __future__ import annotations
@@ -43,11 +42,11 @@ from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_fault
 _MARATHON_LB_ONLY_LABEL = re.compile(
     r"HAPROXY_[0-9]+_(SSL_CERT|BIND_(ADDR|OPTIONS)|USERLIST_HEAD|(HTTPS?_)?(GROUPED_)?(FRONTEND|BACKEND)_\w+)"
 )
-"""Labels of marathon-lb that the ingress does not support, mostly templates. They are not misspelt."""
+"""Matches labels that are valid for marathon-lb, but that the ingress does not support. They are not typos."""
 _LABEL_PARTS = re.compile(
     r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_.-]?|[_.-])(?P<end>[A-Z].*)", re.S
 )
-"""Splits a possibly misspelt label, such as `HAPROX-0-VHOST`, into its prefix, port index and ending."""
+"""Splits a possibly misspelt label, such as `HAPROX-0-VHOST`, into its prefix, port index and ending (`VHOST`)."""
 _SYNONYMS = {
     **dict.fromkeys(("HOST", "HOSTS", "HOSTNAME", "DOMAIN", "URL", "VIRTUAL_HOST"), "VHOST"),
     **dict.fromkeys(("HTTPS", "REDIRECT", "REDIRECT_HTTPS", "SSL_REDIRECT"), "REDIRECT_TO_HTTPS"),
@@ -55,7 +54,7 @@ _SYNONYMS = {
     **dict.fromkeys(("TIMEOUT_SERVER", "SERVER_TIMEOUT", "READ_TIMEOUT"), "TIMEOUT"),
     "HSTS": "USE_HSTS",
 }
-"""Endings that people write in labels, and the real endings that they mean."""
+"""Maps wrong endings that people write in labels to the correct endings."""
 _VALUES_BY_ENDING = {
     "MODE": ("tcp", "http"),
     "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
@@ -63,15 +62,15 @@ _VALUES_BY_ENDING = {
 }
 """The values to suggest, by the ending of a label."""
 _MAX_PARTNERS = 10
-"""The most apps of the same deployment group with which an app is compared. Usually there is only one."""
+"""The most apps that `check_deployment_group` compares an app with. Usually an app has only one such partner."""
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
 
 def check_ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
     """Yield a notice for each `HAPROXY_` label that is misspelt, misplaced, or cannot be served by the ingress.
 
-    `ingress` is None if the cluster has no ingress. Another load balancer may then read the labels, so only their
-    spelling is checked.
+    `ingress` has the ingress's settings, and is None if the cluster has no ingress. Another load balancer may still
+    read the labels in such a cluster, so only their spelling is checked.
     """
     if not isinstance(spec, App):
         if ingress and pod_problems(spec):
@@ -98,7 +97,8 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
     """Yield a notice for each port on which this app cannot share requests with another app of its deployment group.
 
     Apps with the same `HAPROXY_DEPLOYMENT_GROUP`, such as a blue and a green version, can serve a host name or a port
-    together. They do so only if their labels give clients the same access.
+    together. The ingress allows that only if the labels of both apps give clients the same access. `root` is the whole
+    tree of apps.
     """
     if not isinstance(spec, App) or not (deployment_groups := list_deployment_groups(spec)):
         return
@@ -107,6 +107,7 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
     partners = (
         app for app in siblings if app.id != spec.id and not deployment_groups.isdisjoint(list_deployment_groups(app))
     )
+    # Routes have the same `owner` if they have the same deployment group and the same port index.
     own_routes = {route.owner: route for route in compute_exposure(spec).routes}
 
     for partner in islice(partners, _MAX_PARTNERS):
@@ -121,10 +122,11 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
 
 
 def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
-    """Yield a notice for each route of another app whose requests this app would take.
+    """Yield a notice for each route of another app whose requests this app would take over.
 
-    If the paths of two routes match a request, the route with the higher `BACKEND_WEIGHT` gets it. This app would look
-    healthy after its deployment, so nothing else would reveal the problem.
+    If a request matches the paths of two routes, the route with the higher `BACKEND_WEIGHT` gets the request. So a high
+    weight can shadow a path of another app. This app would still look healthy after its deployment, and nothing else
+    would reveal the problem.
     """
     if not isinstance(spec, App):
         return
@@ -133,6 +135,7 @@ def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Ite
         if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
             continue
         for other in filter(ingress.serves, _find_routes_with_paths(root, route.hosts)):
+            # Apps of one deployment group have the same `owner`. They are meant to share their URLs.
             is_unrelated = other.app != spec.id and other.owner != route.owner
             if is_unrelated and (url := _find_hidden_url(route, other)):
                 message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
@@ -142,9 +145,10 @@ def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Ite
 
 
 def _find_routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
-    """Yield the routes with paths of all apps that may use one of these host names.
+    """Yield the routes that have paths and may use one of these host names.
 
-    The result can include other routes too. A quick text search picks the apps, to avoid parsing the labels of all.
+    A quick text search in the labels selects the apps, which avoids parsing the labels of every app. The result can
+    therefore include routes for other host names.
     """
     for app in collect_apps(root).values():
         names = " ".join(value for label, value in app.labels.items() if label.endswith("_VHOST")).lower()
@@ -164,7 +168,8 @@ def _find_hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
 def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
     """Yield a notice for each label that seems to ask for a VIP, but is misplaced, invalid or misnamed.
 
-    `has_names` tells whether the cluster has service discovery. Invalid VIP labels are reported only if it does.
+    A VIP is requested by a label on the port itself, such as `VIP_0=/shop/db:5432`. `has_names` tells whether the
+    cluster has service discovery, which serves the VIPs. Invalid VIP labels are reported only in such a cluster.
     """
     for name in spec.labels:
         if _VIP_KEY.fullmatch(name):
@@ -180,7 +185,7 @@ def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
 
     for index, port in enumerate(ports_of(spec)):
         for name, value in port.labels.items():
-            # The value looks like a VIP, such as /shop/db:5432, but the label's name does not ask for one.
+            # The value looks like a VIP, such as /shop/db:5432, but the label's name does not begin with VIP.
             is_misnamed = not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value)
             if is_misnamed:
                 field = f"{port_field(spec, index)}/labels({sanitize_label(name)})"
@@ -201,11 +206,12 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
             Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(suggestion, "ports count from 0"), suggestion
         )
     elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_marathon_lb_label:
-        # Both faults mean an unknown label. `MAY_RESTRICT` is one that may have been meant to restrict access.
+        # Both faults mean that the label is unknown. With `MAY_RESTRICT`, it may have been meant to restrict access.
         suggestion = _guess_label(app, problem.label)
         fix = did_you_mean(suggestion, "docs/ingress.md lists the labels")
         yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
     elif has_ingress and problem.ends_service:
+        # The problem is serious enough that the ingress would not serve the port at all.
         suggestion = _guess_value(app, problem)
         message = f"{problem.reason}, so the port with the index {problem.port_index} would not be served"
         code = Code.NOT_SERVED if _is_for_usual_group(app, problem.port_index or 0) else Code.NO_EFFECT
@@ -247,7 +253,7 @@ def _guess_label(app: App, name: str) -> str | None:
         return None
 
     written_ending = match["end"]
-    # The last attempt drops the ending's first word, as in `HTTP_VHOST`.
+    # The last attempt drops the ending's first word, so that `HTTP_VHOST` becomes `VHOST`.
     ending = (
         _SYNONYMS.get(written_ending)
         or find_closest_name(written_ending, PORT_LABELS)
@@ -262,7 +268,7 @@ def _guess_label(app: App, name: str) -> str | None:
 def _guess_port_index(app: App, number: int) -> int | None:
     """Return the port index that a number in a label was probably meant to be, or None.
 
-    People write the port's number in place of its index, or count from 1.
+    There are two common mistakes: writing the port's number in place of its index, and counting from 1.
     """
     if number < len(app.ports):
         return number
@@ -291,7 +297,8 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
     if ending == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
     if ending == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
-        return None  # not a typo: the ingress cannot use TLS towards the tasks, so no valid value would do
+        # These values are not typos. The ingress cannot use TLS towards the tasks, so there is nothing to suggest.
+        return None
 
     valid_values = _VALUES_BY_ENDING.get(ending, ("true", "false"))
     suggestion = find_closest_name(value, valid_values)
@@ -302,7 +309,9 @@ def _guess_value(app: App, problem: LabelProblem) -> str | None:
 
 
 def _pick_group_label(app: App, index: int) -> str:
-    """Return the name of the label that sets a port's group: the port's own if it has one, or else the app's."""
+    """Return the name of the label that sets a port's group: `HAPROXY_n_GROUP` if it exists, or else
+    `HAPROXY_GROUP`.
+    """
     port_label = f"HAPROXY_{index}_GROUP"
     return port_label if port_label in app.labels else "HAPROXY_GROUP"
 
@@ -314,7 +323,7 @@ def _is_for_usual_group(app: App, index: int) -> bool:
 
 
 def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
-    """Yield a notice if none of a route's groups (`HAPROXY_GROUP`) is one that the ingress serves."""
+    """Yield a notice if the ingress serves none of a route's groups (`HAPROXY_GROUP`)."""
     known_groups = ingress.groups if ingress else USUAL_GROUPS
     if not route.groups or not known_groups.isdisjoint(route.groups):
         return
@@ -327,7 +336,8 @@ def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) ->
     if suggestion := next(filter(None, guesses), None):
         yield Notice(Code.NOT_SERVED, field, message, did_you_mean(suggestion, ""), suggestion)
     elif ingress and ingress.is_reported:
-        # The ingress has reported its real settings, so `known_groups` is complete. Otherwise these are only defaults.
+        # The ingress has reported its real settings, so the group certainly does not exist. Without such a report,
+        # `known_groups` has only the default groups, and the next branch merely warns.
         yield Notice(
             Code.NOT_SERVED, field, message, f"use {' or '.join(sorted(known_groups))}, or add it to ingress.groups"
         )
@@ -338,6 +348,8 @@ def _check_group(app: App, route: IngressRoute, ingress: IngressFacts | None) ->
 def _check_service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice if an app asks for a service port outside the ranges that the ingress allows."""
     label = f"HAPROXY_{route.index}_PORT"
+    # Every port of an app has a service port. It matters only if a label shows that the user wants the ingress to serve
+    # it.
     is_requested = label in app.labels or bool(route.groups)
     if route.port and not ingress.allows(route.port) and is_requested:
         ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
@@ -366,8 +378,8 @@ def _check_https_labels(route: IngressRoute, ingress: IngressFacts) -> Iterator[
 def _check_certificates(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice for each host name of a route that no certificate of the ingress covers.
 
-    `ingress.certified` has the names in the certificates. It is None if they are unknown, or if certificates are
-    obtained on demand.
+    `ingress.certified` has the names in the certificates. Nothing is checked if it is None, which means that the names
+    are unknown or that certificates are obtained on demand.
     """
     if ingress.certified is None:
         return

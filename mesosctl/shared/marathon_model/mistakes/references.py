@@ -1,8 +1,9 @@
-"""Finds references in an app's definition that lead nowhere: to volumes, variables, ports, secrets and other apps.
+"""Finds references in an app's definition to volumes, variables, ports or other apps that do not exist.
 
-Marathon accepts such a definition, but the app would not work as its author expects. `marathon_model.review` calls
-`check_references`, and shows each `Notice` to the user. The code `NO_EFFECT` makes a notice a warning. The other codes
-used here mark a probable mistake.
+It also finds secrets that are never used. Marathon accepts such a definition, but the app would not work as its author
+expects. `marathon_model.review` calls `check_references`, and shows each resulting `Notice` to the user. A notice with
+the code `NO_EFFECT` is only a warning. The other codes used here mark a probable mistake, which the user must fix or
+explicitly accept.
 """
 
 from __future__ import annotations
@@ -26,13 +27,13 @@ _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_]
 _VARIABLE_IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
 """Matches a variable of a shell, or of a template such as Helm's. No valid image name contains such a variable."""
 _STANDARD_VARIABLE = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
-"""Matches the beginning of the environment variables that every task gets."""
+"""Matches the names of the environment variables that every task gets, by their beginning."""
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
 _JOB_DEPENDENCY_ADVICE = "no app can wait for a job: if it is one, run it first with mesosctl job run"
 _MAX_SEARCHED_LENGTH = 500
 """The most characters of an image name or a value in `env` that are searched for a variable."""
 _MAX_CANDIDATES = 200
-"""The most ids in one group with which a missing dependency is compared."""
+"""The most ids per group to search for a name that resembles a missing dependency."""
 
 
 def check_references(spec: RunSpec, root: Group) -> Iterator[Notice]:
@@ -81,28 +82,36 @@ def _check_volumes(app: App) -> Iterator[Notice]:
         yield _make_unknown_volume_notice(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
-        # A rollback keeps a volume that the newer version had added, and records its earlier size as 0 in a label.
-        # Such a volume is unmounted on purpose.
+        # If an update has added a volume and is then rolled back, Marathon keeps the volume, but unmounted. That is on
+        # purpose, so it needs no notice. A label of the app lists such volumes, with an earlier size of 0.
         kept_by_rollback = {name for name, size in sizes_before(app.labels).items() if not size}
         # A volume that was suggested for a misspelt mount needs no second notice.
         yield from _report_unmounted_volumes(app, set(unmounted) - suggested - kept_by_rollback)
 
 
 def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
-    """Return the names in the sandbox with which a relative `hostPath` can begin."""
+    """Return the names of the files and directories in the sandbox. A relative `hostPath` must begin with such a
+    name.
+    """
     volumes = (_get_first_segment(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
     destinations = (_get_first_segment(item.destPath) for item in app.fetch if item.destPath)
     return {*volumes, *fetched_files, *destinations, ".", ".."}
 
 
 def _find_unmounted_volumes(persistent: list[str], app: App) -> list[str]:
-    """Return the persistent volumes that no mount refers to, and that the app's command and settings do not mention."""
+    """Return the persistent volumes that the app does not seem to use.
+
+    A volume counts as used if a mount refers to it, or if the app's command or settings mention its name.
+    """
     mounted = {_get_first_segment(volume.hostPath) for volume in app.volumes if volume.hostPath}
     return [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
 
 
 def _report_unmounted_volumes(app: App, unmounted: set[str]) -> Iterator[Notice]:
-    """Yield a notice for each of the `unmounted` volumes, which a Docker container would see only in its sandbox."""
+    """Yield a notice for each of the `unmounted` volumes.
+
+    A Docker container would see such a volume only in its sandbox, and not where the image keeps its data.
+    """
     for index, volume in enumerate(app.volumes):
         name = volume.containerPath
         if volume.persistent and name in unmounted:
@@ -136,7 +145,7 @@ def _is_mentioned(name: str, app: App) -> bool:
 
 
 def _check_port_variables(app: App) -> Iterator[Notice]:
-    """Yield a notice for each variable such as `$PORT1` in `cmd` for which the app has no port."""
+    """Yield a notice for each variable such as `$PORT1` in `cmd` that refers to a port which the app does not have."""
     port_count = len(app.ports)
     command = app.cmd or ""
     for number in dict.fromkeys(match[1] or match[2] for match in _PORT_VARIABLE.finditer(command)):
@@ -151,10 +160,11 @@ def _check_port_variables(app: App) -> Iterator[Notice]:
 
 
 def _check_env_placeholders(app: App) -> Iterator[Notice]:
-    """Yield a notice for each value in `env` with a placeholder such as `${NAME}`, which Marathon does not substitute.
+    """Yield a notice for each value in `env` with a placeholder such as `${NAME}`. Marathon does not substitute these.
 
-    The notice is only a warning if the task has that variable, because some programs substitute variables themselves. A
-    value with spaces may be a script or a template, so it is reported only if the whole value is one placeholder.
+    If the task does have a variable NAME, the notice is only a warning, because some programs substitute variables
+    themselves. A value with spaces may be a script or a template, so it is reported only if the whole value is one
+    placeholder.
     """
     for name, value in app.env.items():
         if not isinstance(value, str):
@@ -184,7 +194,8 @@ def _check_image_name(app: App) -> Iterator[Notice]:
 def _check_health_check_ports(app: App) -> Iterator[Notice]:
     """Yield a notice for each health check whose `port` was probably meant as a port of the container.
 
-    In Kubernetes, a check's `port` is the container's. In a check that Marathon runs, it is a port of the agent.
+    In Kubernetes, a check's `port` is a port inside the container. But when Marathon runs a check, it connects to that
+    port on the agent's host.
     """
     if app.network != "container/bridge":
         return
@@ -202,8 +213,9 @@ def _check_health_check_ports(app: App) -> Iterator[Notice]:
 
 
 def _check_dependencies(app: App, root: Group) -> Iterator[Notice]:
-    """Yield a notice for each dependency that does not exist: a probable mistake if a similar id exists, else a
-    warning.
+    """Yield a notice for each dependency that does not exist.
+
+    The notice is a probable mistake if a similar id exists, and otherwise a warning.
     """
     for id in app.dependencies:
         if not (find_spec(root, id) or find_group(root, id)):
@@ -214,7 +226,7 @@ def _check_dependencies(app: App, root: Group) -> Iterator[Notice]:
 
 
 def _find_similar_id(id: str, app: App, root: Group) -> str | None:
-    """Return the id of an app or a pod whose name resembles that of a missing dependency, or None.
+    """Return the id of an app or a pod with a name similar to the missing dependency `id`, or None.
 
     The search covers the group of the missing id, the app's own group, and the root group, in that order.
     """

@@ -13,12 +13,12 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.field_table import TABLES, Implemented, Kind
 
 _MIN_SIMILARITY = 0.8
-"""How similar a name must be to a known one to count as a typo, from 0 to 1."""
+"""How similar an unknown name must be to a known name to count as a typo, from 0 to 1."""
 _MAX_NAME_LENGTH = 200
 
 
 class Equivalent(NamedTuple):
-    """The field of Marathon to use in place of an unknown one, and advice on how to use it."""
+    """The Marathon field to use in place of an unknown field, and advice on how to use it."""
 
     field: str | None
     """None if Marathon has no such field."""
@@ -38,7 +38,7 @@ def _map_names(names: str, field: str | None, how: str = "") -> dict[str, Equiva
 
 
 def _normalize_name(name: str) -> str:
-    """Return a name in a form in which `health_check`, `health-check` and `HealthCheck` are equal."""
+    """Return the name in lower case without separators, so that `health_check` and `HealthCheck` compare equal."""
     return name[:_MAX_NAME_LENGTH].lower().replace("_", "").replace("-", "").strip()
 
 
@@ -144,11 +144,14 @@ _JOB_EQUIVALENTS: dict[str, Equivalent] = {
     **_map_names("suspend", "enabled", "It belongs to the schedule."),
 }
 _DESCRIPTIVE_FIELDS = frozenset({"name", "id", "version", "kind"})
-"""Fields that are never reported as misplaced. They are valid somewhere, but people also add them as mere notes."""
+"""Fields that are never reported as misplaced.
+
+Each is a real field in some part of a definition, but people also add them elsewhere as documentation.
+"""
 
 
 def find_closest_name(name: str, known: Iterable[str]) -> str | None:
-    """Return the known name of which `name` is probably a misspelling, or None."""
+    """Return the known name that `name` was probably meant to be, or None if no known name is similar."""
     # Imported here, so that reading a definition without a mistake does not have to load it.
     import difflib
 
@@ -160,8 +163,8 @@ def find_closest_name(name: str, known: Iterable[str]) -> str | None:
 def find_equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
     """Return Marathon's equivalent of a field of Compose or Kubernetes, or the right place for a misplaced field.
 
-    `within` is the path of the object in which the unknown field `name` stands. The result is None if there is no
-    guess.
+    `name` is the unknown field, and `within` is the path of the object that contains it, such as `container.docker`.
+    The result is None if there is no guess.
     """
     normalized = _normalize_name(name)
     if kind == "app" and normalized in _APP_EQUIVALENTS_BY_PATH.get(within, ()):
@@ -190,9 +193,10 @@ def suggest_job_field(name: str, siblings: Iterable[str]) -> str:
 
 @cache
 def _index_field_paths(kind: Kind) -> dict[str, str]:
-    """Return the shortest path at which each field of a definition may stand, by the field's normalized name.
+    """Map the normalized name of each valid field to the field's path, such as `container.docker.image` for `image`.
 
-    Older forms of fields, which Marathon converts to newer ones, are left out.
+    If several fields have the same name, the shortest path is used. Outdated fields, which Marathon converts to newer
+    fields, are left out.
     """
     shortest_paths: dict[str, str] = {}
     for path, treatment in TABLES[kind].items():
@@ -200,7 +204,7 @@ def _index_field_paths(kind: Kind) -> dict[str, str]:
         if not is_current_field:
             continue
 
-        # In a path, `*` stands for any key of a map. The part from there on is not indexed.
+        # In a path, `*` stands for any key of a map. Ignore the `*` and everything after it.
         segments = path.partition(".*")[0].split(".")
         for depth, name in enumerate(segments, 1):
             known_path = shortest_paths.get(_normalize_name(name))
