@@ -58,7 +58,7 @@ class Ending:
 
 def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
     """Yield a warning for each kind of certificate that expires soon on any host, beginning with the CA."""
-    for kind, subject, notice in (
+    for kind, subject, warning_period in (
         (AUTHORITY, "the certificate authority", NOTICE),
         (HOST, "the certificate", NOTICE),
         (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
@@ -69,7 +69,7 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
                 if expiry.kind != kind:
                     continue
                 expires_at = datetime.fromtimestamp(expiry.until, UTC)
-                if expires_at - now <= notice:
+                if expires_at - now <= warning_period:
                     expiry_by_host[host] = expires_at
         if not expiry_by_host:
             continue

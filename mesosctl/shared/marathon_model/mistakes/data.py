@@ -83,25 +83,25 @@ class DataBehindVips:
             return
 
         for vip in _list_vips(after):
-            holders = self._holders.get(vip, [])
-            if after.id in holders:
+            owners = self._holders.get(vip, [])
+            if after.id in owners:
                 message = f"each new instance gets an empty volume, and the VIP {vip} sends it a share of the clients"
                 fix = "unless the instances replicate their data, give each its own app and VIP"
                 yield Notice(Code.EMPTY_VOLUME, "/", message, fix)
-            elif holders:
-                message = f"the VIP {vip} serves the data of {holders[0]}, and would lead to a new, empty volume"
-                fix = f"keep the id {holders[0]}, or choose another VIP; to rename an app, export and import its volume"
+            elif owners:
+                message = f"the VIP {vip} serves the data of {owners[0]}, and would lead to a new, empty volume"
+                fix = f"keep the id {owners[0]}, or choose another VIP; to rename an app, export and import its volume"
                 yield Notice(Code.SPLIT_DATA, "/", message, fix)
 
     @cached_property
     def _holders(self) -> dict[str, list[str]]:
         """For each VIP, the ids of the apps and pods behind it that already have persistent volumes."""
-        holders: dict[str, list[str]] = {}
+        owners: dict[str, list[str]] = {}
         for spec in collect_run_specs(self._root).values():
             if spec.resident and self._count_instances_with_volumes(spec):
                 for vip in _list_vips(spec):
-                    holders.setdefault(vip, []).append(spec.id)
-        return holders
+                    owners.setdefault(vip, []).append(spec.id)
+        return owners
 
 
 def _list_vips(spec: RunSpec) -> list[str]:

@@ -161,8 +161,8 @@ def _find_hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
     if route.weight <= other.weight:
         return None
     prefixes = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
-    hidden_paths = (path for path in other.paths if f"{path}/".startswith(prefixes))
-    return next((host + path for path in hidden_paths for host in other.hosts if host in route.hosts), None)
+    shadowed_paths = (path for path in other.paths if f"{path}/".startswith(prefixes))
+    return next((host + path for path in shadowed_paths for host in other.hosts if host in route.hosts), None)
 
 
 def check_vip_labels(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:

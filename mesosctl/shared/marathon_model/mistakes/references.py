@@ -71,14 +71,14 @@ def _check_volumes(app: App) -> Iterator[Notice]:
     in_sandbox = _list_sandbox_entries(app, fetched_files)
     unmounted = _find_unmounted_volumes(persistent_names, app)
 
-    suggested = set()
+    suggested_names = set()
     for index, volume in enumerate(app.volumes):
         if not volume.hostPath or volume.hostPath.startswith("/") or _get_first_segment(volume.hostPath) in in_sandbox:
             continue
         suggestion = find_closest_name(_get_first_segment(volume.hostPath), [*persistent_names, *fetched_files])
         if not suggestion:
             suggestion = unmounted[0] if unmounted else None
-        suggested.add(suggestion)
+        suggested_names.add(suggestion)
         yield _make_unknown_volume_notice(app, volume, f"/container/volumes({index})/hostPath", suggestion)
 
     if docker:
@@ -86,7 +86,7 @@ def _check_volumes(app: App) -> Iterator[Notice]:
         # purpose, so it needs no notice. A label of the app lists such volumes, with an earlier size of 0.
         kept_by_rollback = {name for name, size in sizes_before(app.labels).items() if not size}
         # A volume that was suggested for a misspelt mount needs no second notice.
-        yield from _report_unmounted_volumes(app, set(unmounted) - suggested - kept_by_rollback)
+        yield from _report_unmounted_volumes(app, set(unmounted) - suggested_names - kept_by_rollback)
 
 
 def _list_sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
