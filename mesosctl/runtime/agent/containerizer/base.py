@@ -1,9 +1,11 @@
 """The interfaces of containerizers and isolators, and the calculation of a container's limits.
 
-A `Containerizer` starts and destroys the containers of an agent, either as plain processes (`mesos.py`) or in Docker
-(`docker.py`). An `Isolator` adds one kind of restriction to the plain processes, such as a memory limit. Both take
-their limits from a `Holding`, the resources that a container holds. If a container exceeds a limit, they return an
-`Ending`: the reason and the message for the last status of its tasks.
+A `Containerizer` starts and destroys the containers of an agent. The "mesos" containerizer (`mesos.py`) runs them as
+plain processes, and the "docker" containerizer (`docker.py`) runs them in Docker. An `Isolator` adds one kind of
+restriction to the plain processes, such as a memory limit.
+
+When a container exceeds a limit, the containerizer or isolator returns an `Ending`. That holds the reason and the
+message for the final status updates of the container's tasks.
 """
 
 from __future__ import annotations
@@ -35,13 +37,13 @@ class Holding(msgspec.Struct, frozen=True):
     memory: int
     disk: int
     cpus_limit: float | None = None
-    """The CPU limit. Infinity means unlimited. None means that the tasks do not say, so that `cpus` applies."""
+    """The CPU limit. Infinity means unlimited. None means that no task sets a limit, and `cpus` applies instead."""
     memory_limit: float | None = None
     """The memory limit, with the same special values as `cpus_limit`."""
     executor_cpus: float = 0.0
-    """The part of `cpus`, and of `cpus_limit`, that the agent adds for its built-in command executor.
+    """The CPUs that the agent has added to `cpus` and `cpus_limit` for its built-in command executor.
 
-    That part was not in any offer.
+    The framework did not ask for these CPUs, and they were not part of any offer.
     """
 
 
@@ -72,15 +74,18 @@ def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scal
 
 
 def make_used_resource(name: str, amount: int) -> tuple[Resource, ...]:
-    """Convert the bytes of `mem` or `disk` that a container has used to a Mesos resource in MB, for a task status."""
+    """Return the `mem` or `disk` that a container has used, as the Mesos resources for a task status.
+
+    `used_bytes` is converted to MB. The result is a tuple with a single resource.
+    """
     return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(amount // MB))),)
 
 
 def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
-    """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets one.
+    """Return the container's limit for `cpus` or `mem`, or None if none of its tasks sets a limit.
 
-    It is the sum over the executor and its tasks. The executor, and each task without a limit, contributes the amount
-    that it requested.
+    The result is the sum of the tasks' limits. The executor, and each task without a limit, adds the amount that it
+    requested.
     """
     tasks = list(executor.tasks())
     if not any(name in task.info.limits for task in tasks):
@@ -94,14 +99,14 @@ def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
 
 
 Limited = Callable[[str, Ending], None]
-"""A callback for a container that has exceeded a limit and must be destroyed. It gets the id and the reason."""
+"""Called when a container has exceeded a limit and must be destroyed, with the container's id and the reason."""
 
 
 class Containerizer(Protocol):
     """Starts and destroys containers. A container has ended once its first process has exited."""
 
     def supports(self, container: ContainerInfo | None) -> bool:
-        """Check whether this containerizer runs such containers."""
+        """Check whether this containerizer can run a container with this `ContainerInfo`."""
 
     async def launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
         """Launch an executor, whose sandbox already exists. Raises LaunchError. May be cancelled."""
@@ -110,7 +115,10 @@ class Containerizer(Protocol):
         """Set the container's limits to the resources that the executor and its tasks have now."""
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        """Kill the container's processes. The caller itself kills those in the session of the first process."""
+        """Kill the container's processes.
+
+        Processes in the same session as the container's first process may be left out, because the caller kills them.
+        """
 
     async def clean_up(self, container_id: str) -> None:
         """Kill and remove what is left of a container."""
@@ -119,13 +127,16 @@ class Containerizer(Protocol):
         """Return the reason to end a container if it has exceeded a resource limit, or else None."""
 
     async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
-        """Return the resource usage of the containers by id, as far as it can be read. `timestamp` is left at 0."""
+        """Return the resource usage of each container, by container id.
+
+        Figures that cannot be read are left unset. The field `timestamp` is left at 0.
+        """
 
     def metrics(self) -> dict[str, float]:
         """Return the containerizer's metrics, by the names that Mesos uses."""
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
-        """Take over these executors from the previous agent process, and remove all other containers that it left."""
+        """After a restart of the agent, take over the containers of these executors, and remove all others."""
 
     async def close(self) -> None:
         """Close connections and files. Containers keep running."""
@@ -134,14 +145,14 @@ class Containerizer(Protocol):
 class Isolator:
     """One kind of limit or separation for the containers of the mesos containerizer.
 
-    Every method of this base class does nothing, so an isolator overrides only those that it needs.
+    The methods of this base class do nothing, so an isolator overrides only the methods that it needs.
     """
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         """Prepare a container before its first process starts.
 
-        Returns fields for `spawn.Preparation`, which tells that process how to isolate itself, such as the cgroups to
-        join. Raises OSError, and ValueError if the executor asks for something impossible.
+        Returns settings that this process applies to itself, such as the cgroups to join. The keys are fields of
+        `spawn.Preparation`. Raises OSError, and ValueError if the executor asks for something impossible.
         """
         return {}
 
@@ -149,9 +160,10 @@ class Isolator:
         """Set the limits to these resources. Raises OSError."""
 
     def prepare_nested(self, name: str, held: Holding | None) -> None:
-        """Prepare a nested container, with limits of its own if `held` is given. Raises OSError.
+        """Prepare a container that is nested in another. It gets limits of its own if `held` is given.
 
-        `name` identifies the container and its parents (see `cgroups.group_name`).
+        `name` consists of the ids of the container's parents and its own id, for example `PARENT/nested-CHILD`. Raises
+        OSError.
         """
 
     def list_cgroups(self, name: str) -> list[str]:
@@ -174,7 +186,9 @@ class Isolator:
         return {}
 
     def destroy(self, container_id: str) -> None:
-        """Kill all processes of the container, in whatever session they are. Raises OSError."""
+        """Kill all processes of the container, including those that have started a session of their own. Raises
+        OSError.
+        """
 
     def clean_up(self, container_id: str) -> bool:
         """Undo `prepare`. Raises OSError.
@@ -184,11 +198,17 @@ class Isolator:
         return True
 
     def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
-        """Take over a container that the previous agent prepared."""
+        """Take over a container that was prepared before the agent restarted."""
 
     def hand_over(self) -> None:
-        """Prepare the containers for the next agent process, which may be of an earlier release. Called on exit."""
+        """Prepare the running containers for a restart of the agent. This is called when the agent exits.
+
+        The next agent process may belong to an older release of mesosctl, after a downgrade.
+        """
 
     def find_orphans(self, container_ids: set[str]) -> set[str]:
-        """Return the ids of the containers that the previous agent prepared, except `container_ids`. Raises OSError."""
+        """Return the ids of the containers that this isolator prepared before the agent restarted.
+
+        The containers in `container_ids` still have an executor, and are left out. Raises OSError.
+        """
         return set()

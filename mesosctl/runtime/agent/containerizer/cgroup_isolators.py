@@ -1,12 +1,14 @@
 """The isolators cgroups/cpu, cgroups/mem and cgroups/pids, which limit a container through its control groups.
 
-They apply to tasks that run as plain processes, and support both cgroup v1 and v2 ("version" here). `base.Isolator`
-describes their methods, and `cgroups.py` finds the groups. `ProcessTracker` sets no limits. It gives every container a
-group, whatever `--isolation` says, so that all its processes can be found.
+An isolator adds one kind of restriction to tasks that run as plain processes. `base.Isolator` describes the methods.
+These isolators support both cgroup v1 and v2. A `ContainerGroups` object gives access to the containers' groups for one
+cgroup controller. The group of a nested container has a `name` of the form `CONTAINER/nested-ID`.
 
-A `Holding` (`held`) is the resources and limits of a container. The `name` of a nested container's group is
-`CONTAINER/nested-ID`. "The slice" is the systemd slice in which, with `--enforce_container_cpus`, these containers
-compete for CPU with Docker's.
+`ProcessTracker` sets no limits. It puts every container into a group, so that all the container's processes can be
+found. It is used even if the agent's flag `--isolation` lists no cgroup isolator.
+
+With the flag `--enforce_container_cpus`, the agent creates the groups in a systemd slice that also holds Docker's
+containers, so that both kinds of tasks compete fairly for CPU. This file calls that "the slice".
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ class CgroupIsolator(Isolator):
         self._groups = groups
         self._main = groups[0]
         self._held: dict[str, Holding] = {}
-        """The resources for which each container's limits were last set."""
+        """For each container, the resources that its current limits are based on."""
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         for groups in self._groups:
@@ -53,13 +55,14 @@ class CgroupIsolator(Isolator):
             self._held[container_id] = held
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
-        """Write a container's limits to its cgroup. `first` is true for a new group, which has no limits yet.
+        """Write a container's limits to its cgroup. Raises OSError.
 
-        Raises OSError.
+        `first` is True when the limits are set for the first time, in a newly created group.
         """
 
     def prepare_nested(self, name: str, held: Holding | None) -> None:
-        # The parent container may have no group for this controller, if an agent with other flags started it.
+        # The parent container may have no group for this controller, if the agent had other flags when it started the
+        # parent.
         if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
             for groups in self._groups:
                 groups.create_limited(name)
@@ -89,7 +92,7 @@ class ProcessTracker(CgroupIsolator):
     """Keeps all processes of a container in one cgroup, which they cannot leave by forking or by starting a session."""
 
     def prepare_nested(self, name: str, held: Holding | None) -> None:
-        # A parent that was started by an earlier release has no group.
+        # If an older release of the agent started the parent container, the parent has no group to nest this one in.
         if self._main.path(name).parent.is_dir():
             self._main.create(name)
 
@@ -98,17 +101,21 @@ class ProcessTracker(CgroupIsolator):
 
 
 class CpuIsolator(CgroupIsolator):
-    """Gives containers CPU shares by their resources, and a quota if they have a limit or `enable_cfs` is set."""
+    """Gives each container CPU shares in proportion to its `cpus`, and possibly a quota.
+
+    A container gets a quota, a hard cap on its CPU time, if it has a CPU limit or if `enable_cfs` is set.
+    """
 
     def __init__(self, *groups: ContainerGroups, enable_cfs: bool) -> None:
-        """`groups`: those of the controllers cpu and, in version 1, cpuacct."""
+        """`groups` are the groups of the controller `cpu`. In cgroup v1, the groups of `cpuacct` follow."""
         super().__init__(*groups)
         self._enable_cfs = enable_cfs
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         prepared = super().prepare(executor, held)
-        # A built-in executor gets a higher CPU priority than its task (`runs_first`). It must send updates and run
-        # health checks even while the task uses up the CPU weight or the quota that they share.
+        # In the slice, a built-in executor gets a higher CPU priority than its task (`runs_first`). The two share one
+        # CPU weight and quota, and the executor must send updates and run health checks even while the task uses all of
+        # it.
         is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
@@ -121,10 +128,11 @@ class CpuIsolator(CgroupIsolator):
             self._help_to_reconnect(container_id)
 
     def _help_to_reconnect(self, container_id: str) -> None:
-        """Raise a container's CPU limits by the executor's own cpus, until the next `update`.
+        """Give a container in the slice extra CPU while its executor reconnects to a restarted agent.
 
-        An executor has only seconds to reconnect to a restarted agent, and its task must not starve it meanwhile. In
-        the slice, `set_limits` subtracts `executor_cpus`, so setting them to 0 raises the limits.
+        The executor has only seconds to reconnect, and a busy task must not starve it meanwhile. In the slice,
+        `set_limits` normally subtracts the executor's share (`executor_cpus`) from the limits. Setting that field to 0
+        therefore raises the limits, until the next `update`.
         """
         if self._main.is_in_slice(container_id):
             with suppress(OSError):
@@ -174,10 +182,11 @@ class CpuIsolator(CgroupIsolator):
 
 
 def _without_executor_cpus(held: Holding) -> Holding:
-    """Return the resources without the cpus that were added for the command executor, unless no others would be left.
+    """Return the resources without the CPUs that the agent has added for its command executor.
 
-    This makes the task's weight comparable with that of Docker containers. The executor adds 0.1 cpus, so a task with
-    0.1 cpus would otherwise get twice as much CPU time as the same task in Docker.
+    This makes the task's weight comparable with the weight of a Docker container. The executor adds 0.1 CPUs, so a task
+    with 0.1 CPUs would otherwise get twice as much CPU time as the same task in Docker. If no CPUs would remain, `cpus`
+    is left unchanged.
     """
     cpus = round(held.cpus - held.executor_cpus, 3)
     limit = None if held.cpus_limit is None else round(held.cpus_limit - held.executor_cpus, 3)
@@ -185,7 +194,10 @@ def _without_executor_cpus(held: Holding) -> Holding:
 
 
 class MemoryIsolator(CgroupIsolator):
-    """Limits memory. If a container exceeds its limit, the kernel kills one process, and the agent kills the others."""
+    """Limits the memory of containers.
+
+    If a container exceeds its limit, the kernel kills one of its processes. The agent notices that, and kills the rest.
+    """
 
     def __init__(self, groups: ContainerGroups, *, limit_swap: bool = False) -> None:
         super().__init__(groups)
@@ -194,7 +206,7 @@ class MemoryIsolator(CgroupIsolator):
         """For each top-level container, the groups of its nested containers that may have limits of their own."""
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
-        """Set or raise a container's memory limit, and its swap limit if it has one. A limit is never lowered."""
+        """Set or raise a container's memory limit, and its swap limit if swap is limited. A limit is never lowered."""
         hard_limit = held.memory_limit if held.memory_limit is not None else held.memory
         amount = None if hard_limit == math.inf else max(int(hard_limit), MIN_MEMORY)
         if self._main.version == 2:
@@ -210,16 +222,18 @@ class MemoryIsolator(CgroupIsolator):
             if self._has_swap_limit(container_id, "memory.memsw.limit_in_bytes", first=first):
                 # The memsw limit is for memory and swap together. Allow as much swap as memory.
                 limits.append(("memory.memsw.limit_in_bytes", -1 if amount is None else 2 * amount))
-            # The memsw limit must never be below the memory limit. So when both are raised, it is written first.
+            # The kernel requires the memsw limit to be at least the memory limit at all times. So when both are raised,
+            # the memsw limit is written first.
             if not first:
                 limits.reverse()
             for name, value in limits:
                 self._main.write(container_id, name, value)
 
     def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
-        """Check whether the swap limit in the cgroup file `name` should be set for a container.
+        """Check whether the swap limit in the cgroup file `file_name` should be set for a container.
 
-        For a new container, `limit_swap` decides. A running container has a swap limit only if it was started with one.
+        For a new container, `limit_swap` decides. A running container gets a new swap limit only if it already has a
+        swap limit.
         """
         if not self._main.path(container_id).joinpath(name).exists():
             return False  # this kernel does not account for swap
@@ -230,10 +244,10 @@ class MemoryIsolator(CgroupIsolator):
         return current != "max" and int(current) < _NO_LIMIT
 
     def _would_raise_limit(self, container_id: str, amount: int | None, name: str) -> bool:
-        """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `name`.
+        """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `file_name`.
 
-        As in Mesos, a limit is never lowered, because the kernel could then kill a process for memory that it was
-        granted.
+        As in Mesos, a limit is never lowered. A process that uses the memory that it was granted earlier could
+        otherwise be killed.
         """
         current = self._main.read(container_id, name).strip()
         return current != "max" and (amount is None or amount > int(current))
@@ -299,7 +313,7 @@ class MemoryIsolator(CgroupIsolator):
 
 
 class PidsIsolator(CgroupIsolator):
-    """Counts processes and threads, and limits their number to `most` if that is given.
+    """Counts a container's processes and threads, and limits their number if `max_pids` is given.
 
     The limit is the same for all containers, because Mesos has no resource for processes.
     """

@@ -1,12 +1,14 @@
 """Finds the control group hierarchies of this host (cgroups(7), v1 or v2), and manages the groups of containers.
 
-A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT is a hash of the work
-directory, so that two agents on one host leave each other's containers alone. The group of a nested container is inside
-that of its parent (see `group_name`).
+A container's group is `CGROUPS_ROOT/AGENT/CONTAINER` in the hierarchy of each controller. AGENT is a hash of the
+agent's work directory, so that two agents on one host leave each other's containers alone. A nested container's group
+lies inside its parent's group (see `group_name`).
 
-With `--enforce_container_cpus`, new groups are created as `SLICE/AGENT-CONTAINER` instead, in the systemd slice that
-Docker's containers use too (see `task_slice.py`). A group is never moved, so an agent looks in both places, whatever
-its flags are now.
+With the flag `--enforce_container_cpus`, new groups are created as `SLICE/AGENT-CONTAINER` instead. SLICE is a systemd
+slice that also holds Docker's containers (see `task_slice.py`), and is called "the slice" here.
+
+A group is never moved, and the flag may have changed since the group was created. So the agent always looks in both
+places.
 """
 
 from __future__ import annotations
@@ -28,7 +30,10 @@ _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"
 """The prefix of the group of a nested container."""
 _LEAF = "leaf"
-"""A subgroup for a container's own processes, since cgroup v2 allows none in a group whose subgroups have limits."""
+"""The name of a subgroup that holds a container's own processes.
+
+In cgroup v2, a group cannot contain processes itself once its subgroups have limits.
+"""
 
 
 @dataclass(frozen=True)
@@ -39,9 +44,9 @@ class Hierarchy:
 
 
 def parse_hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
-    """Return, for each usable controller, its hierarchy among those that are mounted at or below the path `below`.
+    """Return the hierarchy of each controller, by the controller's name.
 
-    `mountinfo` is the content of /proc/self/mountinfo (see proc(5)).
+    `mountinfo` is the content of /proc/self/mountinfo (see proc(5)). Only mounts at or below the path `below` count.
     """
     by_controller: dict[str, Hierarchy] = {}
     for line in mountinfo.splitlines():
@@ -63,7 +68,7 @@ def parse_hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
 
 
 def find_host_hierarchies(below: str) -> dict[str, Hierarchy]:
-    """Return this host's hierarchy for each controller, among those mounted at or below `below`. Raises OSError."""
+    """Return this host's hierarchy for each controller. Only mounts at or below `below` count. Raises OSError."""
     return parse_hierarchies(_MOUNTS.read_text(), below)
 
 
@@ -80,9 +85,10 @@ def find_tracking_hierarchy(below: str) -> Hierarchy | None:
 
 
 def group_name(ids: Sequence[str]) -> str:
-    """Return the name of a container's group, from its id and those of its parents, the outermost first.
+    """Return the name of a container's group.
 
-    The ids `a` and `b` give `a/nested-b`.
+    `ids` has the ids of the container's parents, outermost first, and then its own id. For example, `("a", "b")` gives
+    `a/nested-b`.
     """
     return f"/{NESTED}".join(ids)
 
@@ -99,14 +105,14 @@ def _read_pids(procs: TreeEntry) -> list[int]:
 class ContainerGroups:
     """The cgroups of one agent's containers, for one controller.
 
-    A group's `name` is a container id, or a result of `group_name` for a nested container. In `read`, `read_numbers`
-    and `write`, however, `container_id` names the group, and `name` is one of its files, such as `cpu.stat`.
+    A group's `name` is the container's id, or `PARENT/nested-CHILD` for a nested container. A parameter `container_id`
+    accepts either form too.
     """
 
     def __init__(
         self, hierarchy: Hierarchy, root: str, work_dir: str, controller: str | None, *, use_slice: bool = False
     ) -> None:
-        """Create the parent of the agent's groups, and enable the controller there. Raises OSError if not permitted.
+        """Create the parent of the agent's groups, and enable the controller in it. Raises OSError if not permitted.
 
         `root` is the flag `cgroups_root`. `controller` is None for groups that only track processes. With `use_slice`,
         new groups are created in the slice.
@@ -119,9 +125,9 @@ class ContainerGroups:
         self._slice = hierarchy.path / slice_name(root)
         self._use_slice = use_slice
 
-        # In the slice, the agent's group holds no containers, and only keeps the controller enabled. systemd would
-        # disable the controller in the slice when the last Docker container ends. The kernel forbids that while a child
-        # group has the controller in its `subtree_control`.
+        # With `use_slice`, `agent_group` holds no containers. Its only purpose is to keep the controller enabled in the
+        # slice, where systemd would disable it when the last Docker container ends. The kernel does not let systemd do
+        # that while a child group has the controller in its `subtree_control`.
         agent_group = self._slice / self._agent_hash if use_slice else self._own_parent
         agent_group.mkdir(parents=True, exist_ok=True)
         if self.version == 2 and controller:
@@ -129,7 +135,7 @@ class ContainerGroups:
                 group.joinpath("cgroup.subtree_control").write_text(f"+{controller}")
 
     def path(self, name: str) -> Path:
-        """Return the directory of a group: where it is if it exists, and otherwise where it would be created."""
+        """Return the directory of a group. If the group does not exist, return where it would be created."""
         return self._slice / f"{self._agent_hash}-{name}" if self.is_in_slice(name) else self._own_parent / name
 
     def is_in_slice(self, name: str) -> bool:
@@ -140,9 +146,9 @@ class ContainerGroups:
         return self._slice.joinpath(f"{self._agent_hash}-{outermost}").is_dir()
 
     def governs(self, name: str) -> bool:
-        """Check whether this controller applies to a container.
+        """Check whether this controller is enabled for a container's group.
 
-        It may not apply if the container was started by an agent with other flags.
+        The controller may be missing if the agent had other flags when it started the container.
         """
         group = self.path(name.partition("/")[0])
         if not group.is_dir():
@@ -170,7 +176,7 @@ class ContainerGroups:
     def find_group_to_join(self, name: str) -> str | None:
         """Return the directory of the group that a new process of a container should join, or None if there is none.
 
-        That is the container's own group, or else that of its closest ancestor.
+        A nested container that has no group of its own uses the group of its closest ancestor.
         """
         while name and not self.path(name).is_dir():
             name = name.rpartition("/")[0]

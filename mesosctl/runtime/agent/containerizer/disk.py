@@ -1,4 +1,8 @@
-"""The isolator disk/du, which regularly measures the sandbox of each container and enforces its disk limit."""
+"""The isolator disk/du, which regularly measures the sandbox of each container and enforces its disk limit.
+
+The agent calls an isolator's methods as a container starts, changes and ends (see `base.Isolator`). Their argument
+`held` has the container's resources. `adopt` takes over a container after the agent has restarted.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,11 @@ class _Sandbox:
 
 
 class DiskIsolator(Isolator):
-    """Measures sandboxes in a background task. With `enforce`, it reports those that exceed their `disk` resource."""
+    """Measures the sandboxes in a background task.
+
+    With `enforce`, `find_exceeded_limit` reports a container whose sandbox is larger than its `disk` resource. The
+    agent then destroys that container.
+    """
 
     def __init__(self, interval: float, *, enforce: bool) -> None:
         """`interval` is the number of seconds between two measurements."""

@@ -1,15 +1,11 @@
 """The docker containerizer, which runs executors and tasks in the containers of a Docker engine.
 
-The agent pulls the image, and collects the container's settings in a `ContainerPlace` (called `place` here). It passes
-these settings to an executor process on the host (`mesosctl.runtime.executor.docker`), which creates and watches the
-container. As in Apache Mesos, the container therefore keeps running while the agent is down.
+The agent pulls the image, and collects the container's settings. It passes these settings to an executor process on the
+host (`mesosctl.runtime.executor.docker`), which creates and watches the container. As in Apache Mesos, the container
+therefore keeps running while the agent is down.
 
 Containers are named `mesos-<container id>`. They are removed only some time after they have ended, so that they can be
 inspected. `base.Containerizer` describes the public methods.
-
-A "login" is the credentials for a registry. A "never root" container is one that Marathon runs for a user who is not an
-administrator (see `container_rights.py`). A "leftover" is a container that could not be killed because the engine was
-down.
 """
 
 from __future__ import annotations
@@ -79,7 +75,7 @@ _CLEAN_UP_TRIES = 10
 _CLEAN_UP_SECONDS = 0.5
 _RETRY_SECONDS = 1.0
 _PULL_TRIES = 3
-"""How often a pull is tried if the disk has no room for the image. More space is freed before each retry."""
+"""How many times a pull is tried if the disk has no room for the image. More space is freed before each retry."""
 _CLOSE_SECONDS = 5.0
 _INFO_SECONDS = 60.0
 """How long the engine's `info` is cached. Asking is slow, because the engine runs several programs to answer."""
@@ -98,10 +94,10 @@ class DockerContainerizer:
         executors: Callable[[], Iterable[ExecutorRecord]],
         make_room: Callable[[Path], Awaitable[bool]],
     ) -> None:
-        """Create the client of the engine, and the helpers that watch it and prune its images.
+        """Create the client of the engine, and the helpers that watch the engine and prune its images.
 
-        `executors` returns the agent's current executors. `make_room` tries to free space on the disk of a path, and
-        returns whether it has freed any.
+        `fork_server` starts the executor processes. `executors` returns the agent's current executors. `make_room`
+        tries to free space on the disk that holds a path, and returns whether it has freed any.
         """
         self._make_room = make_room
         self._executors = executors
@@ -128,13 +124,14 @@ class DockerContainerizer:
 
         self._updating = asyncio.Lock()
         self._pull_timings = Timings()
+        # Limits how many images each app or framework can pull at the same time.
         self._pull_slots = Shares(PULLS)
         self._private_images = PrivateImages(flags.work_dir) if flags.private_images else None
 
         self._pending: set[asyncio.Task[None]] = set()
         """Calls to the engine that are running in the background."""
         self._leftovers: set[str] = set()
-        """The names of containers that should have been killed while the engine was down, and may still be running."""
+        """The names of "leftover" containers, which could not be killed because the engine was down."""
         self._retries: set[asyncio.Task[None]] = set()
         """Background tasks that wait for the engine to come back."""
 
@@ -146,29 +143,29 @@ class DockerContainerizer:
         try:
             await self._launch(executor, environment)
         except LaunchError:
-            # If the engine has stopped meanwhile, for example during the pull, report that instead. It is not the
-            # task's fault.
+            # If the engine has stopped meanwhile, for example during the pull, raise that error instead. The task is
+            # then not blamed for the failure.
             await self.watch.require_engine()
             raise
 
     async def _launch(self, executor: ExecutorRecord, environment: Mapping[str, str]) -> None:
-        """Work out the container's settings, pull its image, and start the executor process that creates it.
+        """Work out the container's settings, pull its image, and start the executor process.
 
-        Raises LaunchError if any step fails.
+        The executor process creates the container. Raises LaunchError if any step fails.
         """
         variables = dict(environment)
         container = executor.info.container
         assert container is not None
         try:
-            # A leftover container may still be using the volume of this task.
+            # A container that could not be killed while the engine was down may still be using this task's volume.
             await self._kill_leftovers()
             place = await self._with_log_limits(self._make_place(executor))
             place = msgspec.structs.replace(place, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
                 place = msgspec.structs.replace(place, shared_group=await self._find_shared_group())
 
-            # These calls build the engine's request for creating the container. Their results are dropped: the point is
-            # that an invalid task fails before its image is pulled.
+            # These calls build the request that will create the container, and raise an error if the task is invalid.
+            # The request itself is dropped. This way an invalid task fails before its image is pulled.
             if executor.is_command:
                 build_task_request(place, next(executor.tasks()).info)
             else:
@@ -193,7 +190,7 @@ class DockerContainerizer:
 
         This also writes the files of the container's secret volumes.
         """
-        # A command executor runs outside the container, so its own resources are not added to the limits.
+        # The built-in command executor runs outside the container, so its own resources are not added to the limits.
         executor_resources = executor.info.resources if not executor.is_command else ()
         held = Resources.from_messages(
             [*executor_resources, *(resource for task in executor.tasks() for resource in task.info.resources)]
@@ -218,9 +215,10 @@ class DockerContainerizer:
         )
 
     def _shared_variables(self, executor: ExecutorRecord) -> dict[str, str]:
-        """Return the variables that a container gets besides those of its command.
+        """Return the environment variables that the agent adds to those of the container's command.
 
-        These are the variables for the HTTP proxy, and those from the flag `executor_environment_variables`.
+        These are the variables from the flag `executor_environment_variables`, and the variables for the HTTP proxy. A
+        proxy variable is left out if the command or the flag sets it already.
         """
         commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
         environments = (command.environment for command in commands if command and command.environment)
@@ -228,9 +226,10 @@ class DockerContainerizer:
         return read_container_proxy([*own_names, *self._configured_variables]) | self._configured_variables
 
     async def _with_mesos_defaults(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
-        """Return the settings for a container of type MESOS that has a Docker image.
+        """Return the settings, adjusted for a container of type MESOS that has a Docker image.
 
-        Such a container runs as the task's user. Its working directory is the sandbox, unless the image sets one.
+        Such a container runs as the task's user. Its working directory is the sandbox, unless the image sets a working
+        directory.
         """
         return msgspec.structs.replace(
             place,
@@ -241,17 +240,23 @@ class DockerContainerizer:
     async def _with_user(
         self, place: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
     ) -> ContainerPlace:
-        """Work out which user the container runs as, and give that user its sandbox and its persistent volumes.
+        """Work out which user the container runs as, and make that user the owner of the sandbox and the volumes.
 
-        For a "never root" container, the returned settings name that user. Nothing is done if the agent is not root, or
-        if the container has no volumes and needs no user from its image.
+        Returns the settings, which change only for a "never root" container. Marathon marks a container that way if the
+        app's author is not trusted with root on the hosts (see `container_rights.py`). The mark names a preferred user.
+        The agent uses that user if it is safe, and writes its choice into the settings.
+
+        Nothing is done if the agent is not root. Nothing is done either for an ordinary container without volumes,
+        unless its command names a user that the host does not know.
         """
         docker, command = get_docker_info(container), executor.info.command or CommandInfo(shell=False)
         volumes = volume_paths(self._flags.work_dir, executor.resources())
-        # This is None unless the container is "never root". An empty text asks for the image's default user.
+        # `preferred_user` is None unless the container is "never root". An empty string asks for the image's default
+        # user.
         preferred_user = find_preferred_user((parameter.key, parameter.value) for parameter in docker.parameters)
         if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
-            # On the host's network, a uid identifies a process to the host's services, so the task may not choose one.
+            # On the host's network, the host's services can identify a process by its uid. So the task may not choose
+            # its uid.
             preferred_user = None
 
         is_user_of_image = command.user is not None and not has_account(command.user)
@@ -267,18 +272,24 @@ class DockerContainerizer:
         request = create_request(place, container, command, executor.resources())
         ids = accounts.resolve(request.get("User"))
         if ids is None:
-            # The user cannot be resolved here. The engine either knows it, or reports the error.
+            # The user was not found in the image's accounts. Leave it to the engine to resolve the user, or to report
+            # an error.
             return place
 
         if ids.uid != ROOT.uid:
             os.chown(executor.directory, *ids)
         await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), [ids])
+        # `--close_volumes` locks other accounts out of the volumes, but an image that starts as root may switch to such
+        # an account.
         if self._flags.close_volumes and ids.uid == ROOT.uid:
             _admit_image_accounts(accounts, volumes)
         return place
 
     def _choose_unprivileged_user(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
-        """Return the ids for a "never root" container. If they are not the image's, say why in the task's stderr."""
+        """Return the uid and gid for a "never root" container, whose preferred user is `preferred_user`.
+
+        If the container cannot run as the user that its image expects, the reason is written to the task's stderr.
+        """
         assert executor.user is not None
         setuid_works = not self._flags.confines(executor.user)
         chosen = choose_unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
@@ -288,9 +299,9 @@ class DockerContainerizer:
         return chosen.ids
 
     async def _with_log_limits(self, place: ContainerPlace) -> ContainerPlace:
-        """Return the settings with the agent's limits for logs.
+        """Return the settings with the agent's limits for the size of logs.
 
-        The engine applies them to its own copy of the output, which `docker logs` shows.
+        The engine keeps its own copy of a container's output, for `docker logs`. The limits apply to that copy.
         """
         if not self._flags.task_log_size:
             return place
@@ -299,7 +310,10 @@ class DockerContainerizer:
         return msgspec.structs.replace(place, log_driver=driver, log_options=options)
 
     async def _find_shared_group(self) -> SharedGroup | None:
-        """Return the slice for tasks, spelled for the engine's cgroup driver, or None if the engine uses no cgroups."""
+        """Return the systemd slice for tasks as a container's parent cgroup, or None if the engine uses no cgroups.
+
+        The engine's two cgroup drivers expect the name of the parent in different forms.
+        """
         info = await self._engine_info()
         parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
         return SharedGroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
@@ -311,16 +325,25 @@ class DockerContainerizer:
         return self._info
 
     async def _ensure_image(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
-        """Pull the image, unless it is cached and this task may use the cached one. `force_pull_image` always pulls."""
-        owner = owner_of(executor)  # its Marathon app, or else its framework
+        """Pull the image, unless it is cached and this task may use the cached copy.
+
+        With `force_pull_image`, the image is always pulled.
+        """
+        # The owner is the task's Marathon app, or else its framework.
+        owner = owner_of(executor)
         if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
         async with self._pull_slots.take_slot(owner):
-            # Another task of the app may have pulled it meanwhile.
+            # Another task of the same owner may have pulled the image while this one waited for a slot.
             if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
                 await self._pull(docker, executor)
 
     async def _is_cached_for(self, name: str, owner: str) -> bool:
+        """Check whether the engine has an image, and whether the tasks of `owner` may use it.
+
+        With `--private_images`, an image that a task has pulled with its own credentials is private to the task's
+        Marathon group.
+        """
         if self._private_images is None:
             return await self.engine.has_image(name)
         image = await self.engine.inspect_image(name)
@@ -380,14 +403,14 @@ class DockerContainerizer:
 
     async def _update(self, name: str, held: Holding) -> None:
         """Set the CPU and memory limits of a running container."""
-        # The lock keeps an earlier update from overtaking a later one.
+        # The lock makes the updates reach the engine in order, so that old limits cannot overwrite newer ones.
         async with self._updating:
             if (details := await self.engine.inspect(name)) is None:
                 return
 
             # A container stays in the cgroup where it was started, whatever the flags are now.
             is_in_slice = details["HostConfig"].get("CgroupParent", "").lstrip("/") == self._slice
-            # The limits are computed from a `ContainerPlace`, but do not depend on the fields that are left empty.
+            # `build_limits` takes a whole set of settings, but does not read the fields that are left empty here.
             place = ContainerPlace(
                 socket="",
                 name="",
@@ -403,10 +426,11 @@ class DockerContainerizer:
             limits = build_limits(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
             await self.engine.update(name, limits)
 
-            # Container runtimes convert CPU shares to a cgroup v2 weight in different ways. Check the weight that
-            # resulted.
+            # Container runtimes convert CPU shares to a cgroup v2 weight in different ways. So read the resulting
+            # weight, and correct it if necessary.
             if place.has_cpu_weight and (details := await self.engine.inspect(name)):
-                with suppress(OSError):  # it is not running
+                # An OSError means that the container is not running.
+                with suppress(OSError):
                     await correct_weight(self.engine, details, place.weighed_cpus)
 
     def destroy(self, executor: ExecutorRecord) -> None:
@@ -418,10 +442,11 @@ class DockerContainerizer:
     async def _clean_up(self, name: str) -> None:
         """Make sure that a container has stopped, and schedule its removal.
 
-        If the engine is down, the container becomes a "leftover", which is killed as soon as the engine is back.
+        If the engine is down, the container is added to `_leftovers`, and is killed as soon as the engine is back.
         """
         try:
-            # Do not even ask an engine that is down. If it hangs, it would delay the task's last status.
+            # Do not even ask an engine that is known to be down. A hanging request would delay the task's final status
+            # update.
             if self.watch.is_down:
                 raise EngineAway("Docker is down")
             await self._kill_container(name)
@@ -461,10 +486,10 @@ class DockerContainerizer:
         task.add_done_callback(self._retries.discard)
 
     async def _kill_container(self, name: str) -> None:
-        """Kill a container, and wait a few seconds at most until it has stopped.
+        """Kill a container, and wait at most a few seconds until it has stopped.
 
-        A container that was created but never started is removed instead. That happens if its executor was killed just
-        before starting it.
+        A container that was created but never started is removed instead. Such a container remains if the executor
+        process was killed between these two steps.
         """
         for _ in range(_CLEAN_UP_TRIES):
             inspection = await self.engine.inspect(name)
@@ -478,7 +503,8 @@ class DockerContainerizer:
             await asyncio.sleep(_CLEAN_UP_SECONDS)
 
     def find_exceeded_limit(self, container_id: str) -> Ending | None:
-        return None  # the executor process reports that itself
+        # The executor process reports an exceeded limit itself.
+        return None
 
     async def read_usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         usages = await asyncio.gather(*map(self._read_usage_or_nothing, executors))
@@ -491,7 +517,7 @@ class DockerContainerizer:
         return ResourceStatistics(timestamp=0.0)
 
     async def _read_usage(self, name: str) -> ResourceStatistics:
-        """Ask the engine for a container's CPU, memory and process figures. Those that it lacks are left unset."""
+        """Ask the engine for a container's CPU, memory and process figures. Missing figures are left unset."""
         stats = inspection = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
@@ -527,9 +553,10 @@ class DockerContainerizer:
             self._when_engine_is_back(self._take_over)
 
     async def _take_over(self) -> None:
-        """Clean up the containers that have no executor any more, and clear the memory protection of the others.
+        """Take over the containers that were started before the agent restarted. Raises EngineError.
 
-        Raises EngineError.
+        Containers that no longer have an executor are cleaned up. The others lose any memory protection that an older
+        release of the agent gave them.
         """
         await self._recover_orphans()
         if (await self._engine_info()).has_cgroup_v2:
@@ -539,8 +566,10 @@ class DockerContainerizer:
                         await self._clear_memory_protection(executor)
 
     async def _clear_memory_protection(self, executor: ExecutorRecord) -> None:
-        """Clear the `memory.low` that an earlier release has set for a container, unless the task asks for that
-        protection.
+        """Clear a container's `memory.low`, unless the task asks for it with Docker's `memory-reservation`.
+
+        Agents up to mesosctl 0.6.0 set this memory protection for tasks, which turned out to be harmful (see
+        `memory_protection.py`).
         """
         docker = executor.info.container.docker if executor.info.container else None
         if docker and any(parameter.key == "memory-reservation" for parameter in docker.parameters):
@@ -557,7 +586,8 @@ class DockerContainerizer:
     async def _recover_orphans(self) -> None:
         """Clean up each container of this agent that does not belong to a live executor."""
         containers = await self.engine.list_containers_with_label(f"{LABEL_AGENT}={self._flags.work_dir}")
-        # Use the current executors. If the engine was down for long, tasks have come and gone since the agent started.
+        # Use the current executors, not those from the agent's start. If the engine was down for long, tasks have
+        # started and ended since then.
         living = (executor for executor in self._executors() if executor.state is not ExecutorState.TERMINATED)
         container_ids = {executor.container_id for executor in living}
         for container in containers:
@@ -565,7 +595,9 @@ class DockerContainerizer:
                 await self._recover_orphan(container)
 
     async def _recover_orphan(self, container: ContainerSummary) -> None:
-        """Clean up a container that has no executor. A running one is killed only with `docker_kill_orphans`."""
+        """Clean up a container that has no executor. If it is running, it is killed only with
+        `--docker_kill_orphans`.
+        """
         if container.state == "running":
             # A container without our name prefix cannot be matched to an executor, so it may belong to a running task.
             if not self._flags.docker_kill_orphans or not container.name.startswith(NAME_PREFIX):
@@ -575,7 +607,8 @@ class DockerContainerizer:
             await self._clean_up(container.name)
 
     async def close(self) -> None:
-        # The next agent process will find the containers of these retries as orphans.
+        # Stop waiting for the engine. The next agent process will find the affected containers, and clean them up as
+        # orphans.
         for retry in self._retries:
             retry.cancel()
         # Give pending calls time to finish, such as the kills of an agent that is leaving the cluster for good.
@@ -592,8 +625,8 @@ class DockerContainerizer:
 def _read_memory_details(inspection: Json | None, reported: Json) -> Json:
     """Return the fields of a container's statistics that break down its memory usage.
 
-    They are read from its cgroup if possible, because the engine's figures in `reported` lack swap and, on cgroup v1,
-    shared memory.
+    The figures are read from the container's cgroup if possible. The engine's figures (`reported`) are only a fallback,
+    because they lack swap and, on cgroup v1, shared memory.
     """
     if inspection:
         with suppress(OSError):
@@ -617,8 +650,9 @@ def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, s
 def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
     """Let the service accounts of an image list and enter the volumes that belong to root.
 
-    Many images start as root, create a directory in their volume, and then switch to an account of their own, which has
-    to pass through the volume's top directory. An account of the host with the same uid gets access too.
+    Many images start as root, create a directory in their volume, and then switch to a service account. That account
+    must be able to pass through the volume's top directory. As a side effect, an account of the host with the same uid
+    gets access too.
     """
     for volume in volumes:
         # A volume that does not belong to root already has its own user.

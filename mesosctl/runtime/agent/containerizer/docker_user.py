@@ -1,8 +1,8 @@
 """Chooses the user of a Docker container that must never run as root.
 
-Marathon marks such containers when it runs them for an API user of the kind `deploy` (see `container_rights.py`). The
-task names a harmless account of the host, and the user that it would prefer. The agent grants that preference if it is
-safe.
+Some users of Marathon's API may deploy apps, but are not trusted with root on the hosts. Marathon marks their
+containers (see `container_rights.py`). Such a task names two users: an unprivileged account of the host, and a
+preferred user for the container. The agent runs the container as the preferred user if that is safe.
 """
 
 from __future__ import annotations
@@ -23,13 +23,14 @@ class ChosenUser(NamedTuple):
 
 
 def choose_unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
-    """Return the ids of the user `wanted` or, if that is empty, of the image's default user.
+    """Return the uid and gid of `preferred_user`, or of the image's default user if `preferred_user` is empty.
 
-    If the image's default is unsafe, return `account`, the task's account on the host, with a remark. If a user that
-    was explicitly wanted is unsafe, raise LaunchError.
+    If the image's default user is unsafe, the result is `host_account`, the task's account on the host, with a remark.
+    If an explicitly named user is unsafe, LaunchError is raised.
 
-    `setuid_works` means that the app's author can also run tasks on the host, for which setuid programs work. The
-    container could leave such a program behind, so it must not have the ids of another user or group of the host.
+    Root is always unsafe. `setuid_works` is True if the app's author can run setuid programs in tasks outside Docker.
+    In that case, the ids of any other user or group of the host are unsafe too. The container could leave a setuid
+    program with those ids in a volume, and the author could run that program on the host.
     """
     ids = image.resolve(wanted)
     problem = _explain_unsafe_user(ids, account, setuid_works=setuid_works)

@@ -59,21 +59,25 @@ _ALWAYS_ACTIVE = {
     "volume/sandbox_path",
     "volume/secret",
 }
-"""Isolators that `--isolation` may list, but need not. posix/cpu and posix/mem only measure usage. The others take
-effect whenever a container asks for their feature.
+"""The isolators that are active whether or not `--isolation` lists them.
+
+posix/cpu and posix/mem only measure usage. Each of the others takes effect when a container asks for its feature, such
+as a secret volume.
 """
 
 
 def make_isolators(flags: AgentFlags) -> list[Isolator]:
     """Return the isolators, in the order in which they prepare a container.
 
-    Raises ValueError if `--isolation` names one that does not exist or cannot work on this host.
+    Raises ValueError if `--isolation` lists an isolator that does not exist or cannot work on this host.
     """
     names = _parse_isolator_names(flags.isolation)
     return [
         RlimitsIsolator(),
         PrivilegesIsolator(flags.confines),
-        NamesIsolator(),  # mounts /etc/resolv.conf; it comes first so that a volume can replace that file
+        # This isolator mounts /etc/resolv.conf for service discovery. It precedes the volumes, so that a volume can
+        # replace that file.
+        NamesIsolator(),
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
         *_make_process_tracker(flags),
         *_make_listed_isolators(names, flags),
@@ -92,7 +96,10 @@ def _parse_isolator_names(flag: str) -> list[str]:
 
 
 def _make_listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
-    """Yield the isolators that `--isolation` lists. Raises ValueError for an unknown one."""
+    """Yield the isolators that `--isolation` lists. Raises ValueError for an unknown name.
+
+    `IGNORED_ISOLATORS` are isolators of Apache Mesos that the flag may list, but that have no effect here.
+    """
     for name in names:
         if name.startswith("cgroups/") and name not in IGNORED_ISOLATORS:
             yield _make_cgroup_isolator(name, flags)
@@ -108,9 +115,10 @@ def _make_listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isol
 
 
 def _make_implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
-    """Yield the cgroup isolators that other flags call for, unless they are listed anyway.
+    """Yield the cgroup isolators that other flags need, such as cgroups/mem for `--enforce_container_mem`.
 
-    If one of these cannot work on this host, the agent logs a warning and starts without it.
+    An isolator that `--isolation` lists (in `names`) is not yielded again. If an isolator cannot work on this host, the
+    agent logs a warning and starts without it.
     """
     for name, is_wanted, limited_resource in (
         ("cgroups/cpu", flags.enforce_container_cpus, "CPU time"),
@@ -125,7 +133,10 @@ def _make_implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Iso
 
 
 def _make_process_tracker(flags: AgentFlags) -> list[Isolator]:
-    """Return a list with the `ProcessTracker`, or an empty one if this agent cannot put processes into cgroups."""
+    """Return a list with a `ProcessTracker`, or an empty list if this agent cannot put processes into cgroups.
+
+    The tracker sets no limits. It gives each container a cgroup, so that all the container's processes can be found.
+    """
     with suppress(OSError):
         if os.geteuid() == 0 and (hierarchy := find_tracking_hierarchy(flags.cgroups_hierarchy)):
             groups = _make_groups(hierarchy, controller=None, flags=flags)

@@ -1,12 +1,13 @@
 """Finds the credentials (the "login") with which the agent pulls a Docker image from its registry.
 
-The agent looks in the same places as Apache Mesos. First come the task's own credentials: those in the image field of a
-container of type MESOS, and the files `.docker/config.json` and `.dockercfg` that the task has fetched into its
-sandbox. Then comes the agent's `--docker_config`.
+The agent looks in the same places as Apache Mesos, in this order:
 
-Like the docker client, the agent runs the helper programs `docker-credential-…` that a configuration names in
-`credHelpers` or `credsStore`. It does so only for its own configuration, because a task must not choose what runs as
-root.
+1. The task's image definition, which can contain credentials if the container has the type MESOS.
+2. The files `.docker/config.json` and `.dockercfg`, if the task has fetched them into its sandbox.
+3. The agent's flag `--docker_config`.
+
+A Docker configuration can name helper programs (`docker-credential-…`) in `credHelpers` or `credsStore`. The agent runs
+such a helper only if `--docker_config` names it. Helpers run as root, so a task must not be able to choose them.
 """
 
 from __future__ import annotations
@@ -32,10 +33,10 @@ _NO_LOGIN = "credentials not found"
 _TOKEN_USER_NAME = "<token>"
 """The user name by which a helper says that its secret is an identity token."""
 _HELPER_KEYS = {"credHelpers", "credsStore"}
-"""Keys that identify a `config.json` even if it has no `auths`.
+"""The keys with which a `config.json` names credential helpers.
 
-A file with neither these keys nor `auths` is in the older format of `.dockercfg`, which has the logins at its top
-level.
+They help to tell the two file formats apart. A file that has neither these keys nor `auths` is in the older format
+`.dockercfg`, which has the logins at its top level.
 """
 _LARGEST_CONFIG_BYTES = 2**20
 DOCKER_HUB = "https://index.docker.io/v1/"
@@ -46,7 +47,9 @@ def find_login(
 ) -> Mapping[str, str] | None:
     """Return the login for an image's registry, as an AuthConfig of Docker's API, or None if there is none.
 
-    `agent_config` is the content of `--docker_config`, and `mesos_image` the image field of a container of type MESOS.
+    `agent_config` is the content of `--docker_config`. `mesos_image` is the image definition, if the container has the
+    type MESOS.
+
     This may block, so do not call it in an event loop. Raises ValueError for an invalid configuration, and OSError if a
     helper fails.
     """
@@ -84,7 +87,7 @@ def find_task_login(image: str, sandbox: str, mesos_image: Image.Docker | None) 
 
 
 def registry_of(image: str) -> str:
-    """Return the host and port of an image's registry, or `DOCKER_HUB` if its name has none."""
+    """Return the host and port of an image's registry, or `DOCKER_HUB` if the image's name includes no host."""
     first, slash, _ = image.partition("/")
     is_host_name = "." in first or ":" in first or first == "localhost"  # otherwise it is a user of Docker Hub
     return first if slash and is_host_name else DOCKER_HUB

@@ -1,9 +1,11 @@
-"""Removes the memory protection (`memory.low` of cgroup v2) that agents up to 0.6.0 gave to tasks and their parents.
+"""Removes the memory protection that older agents gave to the cgroups of tasks.
 
-That protection was harmful. The kernel extends the protection of a parent group to the page cache that finished tasks
-leave behind, and then keeps that cache in preference to the memory of ZooKeeper and the agent. Control groups outlive
-the agent, so every starting agent clears whatever protection it finds. No task is restarted for this, and a failure is
-only logged.
+Agents up to mesosctl 0.6.0 set `memory.low` (cgroup v2) on the groups of tasks and on their parent groups. That was
+harmful. A parent group's protection also covers the page cache that finished tasks leave behind. When memory ran short,
+the kernel kept that useless cache, and took memory from ZooKeeper and the agent instead.
+
+Control groups outlive the agent, so every starting agent clears whatever protection it finds. No task is restarted for
+this, and a failure is only logged.
 """
 
 from __future__ import annotations
@@ -23,11 +25,11 @@ _SYSTEMD_SECONDS = 30.0
 
 
 def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
-    """Clear the protection of the cgroups of this agent's tasks outside Docker, and of their parents. Raises OSError.
+    """Clear the protection of this agent's cgroups for tasks outside Docker, and of the parent groups.
 
-    `below` and `root` are the flags `cgroups_hierarchy` and `cgroups_root`. Depending on the agent's flags, its groups
-    are in a folder of its own or in the systemd slice for tasks. Both are searched, because the flags may have changed
-    since the groups were created.
+    The arguments are the agent's flags with the same names. Depending on other flags, the tasks' groups are either in a
+    parent group of the agent's own, or in a systemd slice. Both places are searched, because the flags may have changed
+    since the groups were created. Raises OSError.
     """
     hierarchy = find_host_hierarchies(below).get("memory")
     if hierarchy is None or hierarchy.version != 2:
@@ -41,7 +43,8 @@ def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
     while groups:
         group = groups.pop()
         unprotect_group(group)
-        groups += group.glob(f"{NESTED}*/")  # those of its nested containers
+        # Also visit the groups of nested containers.
+        groups += group.glob(f"{NESTED}*/")
 
 
 def unprotect_group(group: Path) -> None:
