@@ -73,12 +73,12 @@ def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scal
     )
 
 
-def make_used_resource(name: str, amount: int) -> tuple[Resource, ...]:
+def make_used_resource(name: str, used_bytes: int) -> tuple[Resource, ...]:
     """Return the `mem` or `disk` that a container has used, as the Mesos resources for a task status.
 
     `used_bytes` is converted to MB. The result is a tuple with a single resource.
     """
-    return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(amount // MB))),)
+    return (Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(float(used_bytes // MB))),)
 
 
 def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:

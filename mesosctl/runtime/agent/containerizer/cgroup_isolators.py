@@ -161,22 +161,22 @@ class CpuIsolator(CgroupIsolator):
 
     def read_usage(self, container_id: str) -> Json:
         """Return the container's CPU times in seconds, and how often and how long it was throttled."""
-        throttling = self._main.read_numbers(container_id, "cpu.stat")
+        cpu_stat = self._main.read_numbers(container_id, "cpu.stat")
         if self._main.version == 2:
-            user, system = throttling["user_usec"] / 1e6, throttling["system_usec"] / 1e6
-            throttled = throttling.get("throttled_usec", 0) / 1e6
+            user, system = cpu_stat["user_usec"] / 1e6, cpu_stat["system_usec"] / 1e6
+            throttled = cpu_stat.get("throttled_usec", 0) / 1e6
         else:
             ticks = os.sysconf("SC_CLK_TCK")
             cpuacct_groups = self._groups[-1]
             times = cpuacct_groups.read_numbers(container_id, "cpuacct.stat")
             user, system = times["user"] / ticks, times["system"] / ticks
-            throttled = throttling["throttled_time"] / 1e9
+            throttled = cpu_stat["throttled_time"] / 1e9
 
         return {
             "cpus_user_time_secs": user,
             "cpus_system_time_secs": system,
-            "cpus_nr_periods": throttling.get("nr_periods", 0),
-            "cpus_nr_throttled": throttling.get("nr_throttled", 0),
+            "cpus_nr_periods": cpu_stat.get("nr_periods", 0),
+            "cpus_nr_throttled": cpu_stat.get("nr_throttled", 0),
             "cpus_throttled_time_secs": throttled,
         }
 
@@ -229,27 +229,27 @@ class MemoryIsolator(CgroupIsolator):
             for name, value in limits:
                 self._main.write(container_id, name, value)
 
-    def _has_swap_limit(self, container_id: str, name: str, *, first: bool) -> bool:
+    def _has_swap_limit(self, container_id: str, file_name: str, *, first: bool) -> bool:
         """Check whether the swap limit in the cgroup file `file_name` should be set for a container.
 
         For a new container, `limit_swap` decides. A running container gets a new swap limit only if it already has a
         swap limit.
         """
-        if not self._main.path(container_id).joinpath(name).exists():
+        if not self._main.path(container_id).joinpath(file_name).exists():
             return False  # this kernel does not account for swap
 
         if first:
             return self._limit_swap
-        current = self._main.read(container_id, name).strip()
+        current = self._main.read(container_id, file_name).strip()
         return current != "max" and int(current) < _NO_LIMIT
 
-    def _would_raise_limit(self, container_id: str, amount: int | None, name: str) -> bool:
+    def _would_raise_limit(self, container_id: str, amount: int | None, file_name: str) -> bool:
         """Check whether `amount` (None for unlimited) is above the current limit in the cgroup file `file_name`.
 
         As in Mesos, a limit is never lowered. A process that uses the memory that it was granted earlier could
         otherwise be killed.
         """
-        current = self._main.read(container_id, name).strip()
+        current = self._main.read(container_id, file_name).strip()
         return current != "max" and (amount is None or amount > int(current))
 
     def prepare_nested(self, name: str, held: Holding | None) -> None:
@@ -294,8 +294,8 @@ class MemoryIsolator(CgroupIsolator):
             used = make_used_resource("mem", int(self._main.read(container_id, peak_file)))
         return Ending(TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY, text, used)
 
-    def _format_megabytes(self, container_id: str, name: str) -> str:
-        value = self._main.read(container_id, name).strip()
+    def _format_megabytes(self, container_id: str, file_name: str) -> str:
+        value = self._main.read(container_id, file_name).strip()
         return f"{int(value) // MB}MB" if value.isdigit() else "unlimited"
 
     def read_usage(self, container_id: str) -> Json:
@@ -318,9 +318,9 @@ class PidsIsolator(CgroupIsolator):
     The limit is the same for all containers, because Mesos has no resource for processes.
     """
 
-    def __init__(self, groups: ContainerGroups, most: int | None = None) -> None:
+    def __init__(self, groups: ContainerGroups, max_pids: int | None = None) -> None:
         super().__init__(groups)
-        self._max_pids = most
+        self._max_pids = max_pids
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         if first and self._max_pids:

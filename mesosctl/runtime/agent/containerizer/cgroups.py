@@ -190,15 +190,15 @@ class ContainerGroups:
         own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
         return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent_hash}-*")}
 
-    def write(self, container_id: str, name: str, value: str | int) -> None:
-        self.path(container_id).joinpath(name).write_text(str(value))
+    def write(self, container_id: str, file_name: str, value: str | int) -> None:
+        self.path(container_id).joinpath(file_name).write_text(str(value))
 
-    def read(self, container_id: str, name: str) -> str:
-        return self.path(container_id).joinpath(name).read_text()
+    def read(self, container_id: str, file_name: str) -> str:
+        return self.path(container_id).joinpath(file_name).read_text()
 
-    def read_numbers(self, container_id: str, name: str) -> dict[str, int]:
+    def read_numbers(self, container_id: str, file_name: str) -> dict[str, int]:
         """Parse a file of a container's group that has a key and a number on each line, such as `cpu.stat`."""
-        return read_counters(self.path(container_id) / name)
+        return read_counters(self.path(container_id) / file_name)
 
     def list_processes(self, container_id: str) -> Iterator[int]:
         """Yield the pids in a container's group and in its subgroups."""

@@ -159,27 +159,27 @@ class DockerContainerizer:
         try:
             # A container that could not be killed while the engine was down may still be using this task's volume.
             await self._kill_leftovers()
-            place = await self._with_log_limits(self._make_place(executor))
-            place = msgspec.structs.replace(place, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
+            settings = await self._with_log_limits(self._make_place(executor))
+            settings = msgspec.structs.replace(settings, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
-                place = msgspec.structs.replace(place, shared_group=await self._find_shared_group())
+                settings = msgspec.structs.replace(settings, shared_group=await self._find_shared_group())
 
             # These calls build the request that will create the container, and raise an error if the task is invalid.
             # The request itself is dropped. This way an invalid task fails before its image is pulled.
             if executor.is_command:
-                build_task_request(place, next(executor.tasks()).info)
+                build_task_request(settings, next(executor.tasks()).info)
             else:
                 variables[CUSTOM_EXECUTOR_VARIABLE] = encode(executor.info).decode()
-                create_request(place, container, executor.info.command or CommandInfo(shell=False))
+                create_request(settings, container, executor.info.command or CommandInfo(shell=False))
 
             docker = get_docker_info(container)
             async with self.images.use_image(docker.image, executor.info.framework_id):
                 await self._ensure_image(docker, executor)
 
             if container.type is ContainerInfo.Type.MESOS:
-                place = await self._with_mesos_defaults(place, docker.image, executor.user)
-            place = await self._with_user(place, container, executor)
-            variables[DOCKER_SETTINGS_VARIABLE] = msgspec.json.encode(place).decode()
+                settings = await self._with_mesos_defaults(settings, docker.image, executor.user)
+            settings = await self._with_user(settings, container, executor)
+            variables[DOCKER_SETTINGS_VARIABLE] = msgspec.json.encode(settings).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
 
@@ -225,20 +225,20 @@ class DockerContainerizer:
         own_names = (variable.name for environment in environments for variable in environment.variables)
         return read_container_proxy([*own_names, *self._configured_variables]) | self._configured_variables
 
-    async def _with_mesos_defaults(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
+    async def _with_mesos_defaults(self, settings: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """Return the settings, adjusted for a container of type MESOS that has a Docker image.
 
         Such a container runs as the task's user. Its working directory is the sandbox, unless the image sets a working
         directory.
         """
         return msgspec.structs.replace(
-            place,
+            settings,
             user=str(ids_of(user)) if user else None,
-            working_directory=await self.engine.get_working_directory(image) or place.mapped_sandbox,
+            working_directory=await self.engine.get_working_directory(image) or settings.mapped_sandbox,
         )
 
     async def _with_user(
-        self, place: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
+        self, settings: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
     ) -> ContainerPlace:
         """Work out which user the container runs as, and make that user the owner of the sandbox and the volumes.
 
@@ -259,22 +259,22 @@ class DockerContainerizer:
             # its uid.
             preferred_user = None
 
-        is_user_of_image = command.user is not None and not has_account(command.user)
-        needs_image_accounts = bool(volumes) or is_user_of_image or preferred_user is not None
+        is_user_unknown_on_host = command.user is not None and not has_account(command.user)
+        needs_image_accounts = bool(volumes) or is_user_unknown_on_host or preferred_user is not None
         if os.geteuid() != ROOT.uid or not needs_image_accounts:
-            return place
+            return settings
 
-        accounts = await read_accounts(self.engine, docker.image, place)
+        accounts = await read_accounts(self.engine, docker.image, settings)
         if preferred_user is not None:
-            place = msgspec.structs.replace(
-                place, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
+            settings = msgspec.structs.replace(
+                settings, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
             )
-        request = create_request(place, container, command, executor.resources())
+        request = create_request(settings, container, command, executor.resources())
         ids = accounts.resolve(request.get("User"))
         if ids is None:
             # The user was not found in the image's accounts. Leave it to the engine to resolve the user, or to report
             # an error.
-            return place
+            return settings
 
         if ids.uid != ROOT.uid:
             os.chown(executor.directory, *ids)
@@ -283,31 +283,31 @@ class DockerContainerizer:
         # an account.
         if self._flags.close_volumes and ids.uid == ROOT.uid:
             _admit_image_accounts(accounts, volumes)
-        return place
+        return settings
 
-    def _choose_unprivileged_user(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
+    def _choose_unprivileged_user(self, preferred_user: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
         """Return the uid and gid for a "never root" container, whose preferred user is `preferred_user`.
 
         If the container cannot run as the user that its image expects, the reason is written to the task's stderr.
         """
         assert executor.user is not None
         setuid_works = not self._flags.confines(executor.user)
-        chosen = choose_unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
+        chosen = choose_unprivileged_user(preferred_user, image, ids_of(executor.user), setuid_works=setuid_works)
         if chosen.remark:
             with open_output(executor.directory, "stderr", executor.user) as stderr:
                 stderr.write(f"{chosen.remark}\n".encode())
         return chosen.ids
 
-    async def _with_log_limits(self, place: ContainerPlace) -> ContainerPlace:
+    async def _with_log_limits(self, settings: ContainerPlace) -> ContainerPlace:
         """Return the settings with the agent's limits for the size of logs.
 
         The engine keeps its own copy of a container's output, for `docker logs`. The limits apply to that copy.
         """
         if not self._flags.task_log_size:
-            return place
+            return settings
         driver = (await self._engine_info()).logging_driver
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
-        return msgspec.structs.replace(place, log_driver=driver, log_options=options)
+        return msgspec.structs.replace(settings, log_driver=driver, log_options=options)
 
     async def _find_shared_group(self) -> SharedGroup | None:
         """Return the systemd slice for tasks as a container's parent cgroup, or None if the engine uses no cgroups.
@@ -338,15 +338,15 @@ class DockerContainerizer:
             if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
                 await self._pull(docker, executor)
 
-    async def _is_cached_for(self, name: str, owner: str) -> bool:
+    async def _is_cached_for(self, image_name: str, owner: str) -> bool:
         """Check whether the engine has an image, and whether the tasks of `owner` may use it.
 
         With `--private_images`, an image that a task has pulled with its own credentials is private to the task's
         Marathon group.
         """
         if self._private_images is None:
-            return await self.engine.has_image(name)
-        image = await self.engine.inspect_image(name)
+            return await self.engine.has_image(image_name)
+        image = await self.engine.inspect_image(image_name)
         return image is not None and self._private_images.may_use(image.id, owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
@@ -356,41 +356,41 @@ class DockerContainerizer:
         task's Marathon group.
         """
         mesos_image = docker_image(executor.info.container)
-        has_own_login = find_task_login(docker.image, executor.directory, mesos_image) is not None
-        login = await asyncio.to_thread(
+        has_own_credentials = find_task_login(docker.image, executor.directory, mesos_image) is not None
+        credentials = await asyncio.to_thread(
             find_login, docker.image, executor.directory, self._flags.docker_config, mesos_image
         )
 
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
         cached_ids: set[str] = set()
-        if self._private_images and has_own_login:
+        if self._private_images and has_own_credentials:
             cached_ids = {image.id for image in await self.engine.list_images()}
 
         began = self._clock.monotonic()
         try:
             async with self.images.record_pull(docker.image):
-                await self._pull_with_retries(docker.image, login)
+                await self._pull_with_retries(docker.image, credentials)
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pull_timings.add(self._clock.monotonic() - began)
 
         if self._private_images and (image := await self.engine.inspect_image(docker.image)):
-            if has_own_login:
+            if has_own_credentials:
                 self._private_images.record_private_pull(
                     image.id, owner_of(executor), was_cached=image.id in cached_ids
                 )
             else:
                 self._private_images.record_public_pull(image.id)
 
-    async def _pull_with_retries(self, image: str, login: Mapping[str, str] | None) -> None:
+    async def _pull_with_retries(self, image: str, credentials: Mapping[str, str] | None) -> None:
         """Pull an image. If the disk runs full, free some space and try again. Raises EngineError.
 
         The disk can run full because an image may be larger than the space that the garbage collector keeps free.
         """
         for tries_left in reversed(range(_PULL_TRIES)):
             try:
-                await self.engine.pull(image, login)
+                await self.engine.pull(image, credentials)
                 return
             except EngineError as error:
                 may_retry = error.is_lack_of_space and tries_left > 0
@@ -411,7 +411,7 @@ class DockerContainerizer:
             # A container stays in the cgroup where it was started, whatever the flags are now.
             is_in_slice = details["HostConfig"].get("CgroupParent", "").lstrip("/") == self._slice
             # `build_limits` takes a whole set of settings, but does not read the fields that are left empty here.
-            place = ContainerPlace(
+            settings = ContainerPlace(
                 socket="",
                 name="",
                 sandbox="",
@@ -423,15 +423,17 @@ class DockerContainerizer:
                 shared_group=await self._find_shared_group() if is_in_slice else None,
                 has_cgroup_v2=(await self._engine_info()).has_cgroup_v2,
             )
-            limits = build_limits(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
+            limits = build_limits(
+                settings, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB
+            )
             await self.engine.update(name, limits)
 
             # Container runtimes convert CPU shares to a cgroup v2 weight in different ways. So read the resulting
             # weight, and correct it if necessary.
-            if place.has_cpu_weight and (details := await self.engine.inspect(name)):
+            if settings.has_cpu_weight and (details := await self.engine.inspect(name)):
                 # An OSError means that the container is not running.
                 with suppress(OSError):
-                    await correct_weight(self.engine, details, place.weighed_cpus)
+                    await correct_weight(self.engine, details, settings.weighed_cpus)
 
     def destroy(self, executor: ExecutorRecord) -> None:
         self._run_in_background(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))

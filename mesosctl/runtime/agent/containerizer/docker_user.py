@@ -22,7 +22,9 @@ class ChosenUser(NamedTuple):
     """A note for the task's stderr, if the task does not run as the user that its image expects."""
 
 
-def choose_unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
+def choose_unprivileged_user(
+    preferred_user: str, image_accounts: ImageAccounts, host_account: Ids, *, setuid_works: bool
+) -> ChosenUser:
     """Return the uid and gid of `preferred_user`, or of the image's default user if `preferred_user` is empty.
 
     If the image's default user is unsafe, the result is `host_account`, the task's account on the host, with a remark.
@@ -32,24 +34,24 @@ def choose_unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *,
     In that case, the ids of any other user or group of the host are unsafe too. The container could leave a setuid
     program with those ids in a volume, and the author could run that program on the host.
     """
-    ids = image.resolve(wanted)
-    problem = _explain_unsafe_user(ids, account, setuid_works=setuid_works)
+    ids = image_accounts.resolve(preferred_user)
+    problem = _explain_unsafe_user(ids, host_account, setuid_works=setuid_works)
     if ids and not problem:
         return ChosenUser(ids)
 
-    if wanted:
-        raise LaunchError(f"Cannot run as user '{wanted}': {problem}")
-    user = image.default_user or "root"
-    return ChosenUser(account, f"Running as {account} instead of the image's user '{user}': {problem}")
+    if preferred_user:
+        raise LaunchError(f"Cannot run as user '{preferred_user}': {problem}")
+    user = image_accounts.default_user or "root"
+    return ChosenUser(host_account, f"Running as {host_account} instead of the image's user '{user}': {problem}")
 
 
-def _explain_unsafe_user(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
+def _explain_unsafe_user(ids: Ids | None, host_account: Ids, *, setuid_works: bool) -> str:
     """Return why a container must not run with these ids, or "" if it may."""
     if ids is None:
         return "the image has no such account or group; set user to UID:GID"
     if ids.uid == ROOT.uid:
         return "root needs an admin; set user to one of the image's accounts, or to UID:GID"
-    if setuid_works and ids != account and _is_known_on_host(ids):
+    if setuid_works and ids != host_account and _is_known_on_host(ids):
         return f"the host uses {ids} too; set user to other ids, or ask an admin for hardening.no_new_privileges"
     return ""
 

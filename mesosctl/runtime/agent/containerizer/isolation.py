@@ -141,9 +141,9 @@ def _make_process_tracker(flags: AgentFlags) -> list[Isolator]:
         if os.geteuid() == 0 and (hierarchy := find_tracking_hierarchy(flags.cgroups_hierarchy)):
             groups = _make_groups(hierarchy, controller=None, flags=flags)
             groups.create(_TEST_GROUP)
-            works = may_join(str(groups.path(_TEST_GROUP)))
+            can_join_cgroups = may_join(str(groups.path(_TEST_GROUP)))
             groups.remove(_TEST_GROUP)
-            if works:
+            if can_join_cgroups:
                 return [ProcessTracker(groups)]
     log.info("Tracking the processes of tasks without control groups")
     return []

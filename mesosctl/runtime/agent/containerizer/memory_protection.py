@@ -24,19 +24,19 @@ log = logging.getLogger(__name__)
 _SYSTEMD_SECONDS = 30.0
 
 
-def unprotect_own_groups(below: str, root: str, work_dir: str) -> None:
+def unprotect_own_groups(cgroups_hierarchy: str, cgroups_root: str, work_dir: str) -> None:
     """Clear the protection of this agent's cgroups for tasks outside Docker, and of the parent groups.
 
     The arguments are the agent's flags with the same names. Depending on other flags, the tasks' groups are either in a
     parent group of the agent's own, or in a systemd slice. Both places are searched, because the flags may have changed
     since the groups were created. Raises OSError.
     """
-    hierarchy = find_host_hierarchies(below).get("memory")
+    hierarchy = find_host_hierarchies(cgroups_hierarchy).get("memory")
     if hierarchy is None or hierarchy.version != 2:
         return
 
     agent = agent_key(work_dir)
-    own_parent, task_slice = hierarchy.path / root / agent, hierarchy.path / slice_name(root)
+    own_parent, task_slice = hierarchy.path / cgroups_root / agent, hierarchy.path / slice_name(cgroups_root)
     groups = [*own_parent.glob("*/"), *task_slice.glob(f"{agent}-*/")]
     for parent in (own_parent.parent, own_parent, task_slice):
         unprotect_group(parent)
