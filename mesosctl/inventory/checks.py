@@ -1,18 +1,19 @@
-"""Checks that the values of an inventory fit together, after each has been found valid by itself.
+"""Checks that the values of an inventory fit together, after each value has been found valid by itself.
 
 `check_cluster` runs all checks. A check raises nothing. It calls `reader.complain` with the path of the key at fault,
-so that the message can show its line. `involved` lists the other keys that the problem depends on. The reader drops the
-report if one of those keys was already invalid, so that one mistake causes one message.
+such as `("mesos", "quorum")`, so that the message can show the key's line. The argument `involved` lists the other keys
+that the problem depends on. If one of those keys is already invalid, the reader drops the new report, so that one
+mistake causes one message.
 
 The "bundled runtime" is mesosctl's own implementation of Mesos and Marathon. Other distributions, such as Apache Mesos
-and its fork Clusterd, lack some of its features, and `cluster.can(...)` says which. `Capability.KNOWN_FLAGS` means that
-mesosctl knows every flag of the distribution, and how the distribution treats it.
+and its fork Clusterd, lack some of its features. `cluster.can(...)` tells whether the cluster's distribution has a
+feature.
 
-A host has up to three addresses. `host.entry` is the name or address by which the inventory lists it, `host.address` is
-where the other hosts reach it, and `host.ssh.address`, if set, is where SSH connects instead of the entry.
+A host has up to three addresses:
 
-An agent's setting comes from `mesos.agent`, or from a section for one host or for a named "set" of hosts.
-`host.origin(...)` returns the path of the key that it comes from.
+    host.entry         the name or address by which the inventory lists the host
+    host.address       where the other hosts reach it
+    host.ssh.address   if set, where SSH connects instead of `host.entry`
 """
 
 from __future__ import annotations
@@ -51,7 +52,8 @@ _VITAL_DIRECTORIES = (
 )
 """Directories that the host itself needs.
 
-A service's directory is given to the service's user. Doing that to one of these directories would break the host.
+mesosctl makes a service's user the owner of the service's directory. A new owner for one of these directories would
+break the host.
 """
 _SHARED_DIRECTORIES = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
 """Other directories of the operating system, which no service should have to itself."""
@@ -243,8 +245,8 @@ def _check_missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> No
 def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report duplicate ZooKeeper ids, and warn of an even number of ZooKeeper servers.
 
-    An even number of servers tolerates no more failures than one server fewer. Two servers may still be intended, while
-    an ensemble grows from one to three or shrinks back.
+    Four servers tolerate no more failures than three. Two servers may still be intended, as a temporary step between
+    one server and three.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
     ids: dict[int, Host] = {}
@@ -279,7 +281,8 @@ def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsRe
     try:
         address = ipaddress.ip_address(cluster.zookeeper.settings.get("clientPortAddress", "").strip("[]"))
     except ValueError:
-        return  # A name may resolve to another address on each host.
+        # The setting is absent or is a name. A name is fine, because each host may resolve it to its own address.
+        return
 
     path = ("zookeeper", "settings", "clientPortAddress")
     if len(members) > 1 and not address.is_unspecified:
@@ -292,7 +295,10 @@ def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsRe
 
 
 def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a quorum that is no majority of the masters or is too large, and warn of an even number of masters."""
+    """Report a quorum that is too small for a majority or exceeds the number of masters.
+
+    Also warn of an even number of masters.
+    """
     masters = cluster.with_role(Role.MASTER)
     count, quorum = len(masters), cluster.mesos.quorum
     if not masters:
@@ -331,13 +337,17 @@ def _check_zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReade
 
 
 def _collect_work_dirs(cluster: DeclaredCluster) -> dict[KeyPath, str]:
-    """Return the work directories of the agents, by the path of the key that sets each."""
+    """Return the work directories of the agents. Each is keyed by the path of the inventory key that sets it.
+
+    An agent's setting comes from `mesos.agent`, unless a section of `host_settings` overrides it for that host.
+    `host.origin(...)` returns the path of the key that applies to a host.
+    """
     host_specific = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
     return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **host_specific}
 
 
 def _collect_agent_flags(cluster: DeclaredCluster) -> dict[KeyPath, dict[str, str]]:
-    """Return the agents' flags, grouped by the path of the inventory section in whose `flags` they are set."""
+    """Return the agents' flags, grouped by the path of the inventory section that sets them."""
     sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
     for host in cluster.hosts:
         for flag, value in host.flags.items():
@@ -377,7 +387,7 @@ def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report alerts that no host would send, or that several Alertmanagers would each send."""
+    """Report alerts that no host would send, and warn if several Alertmanagers would send duplicates."""
     if not cluster.settings(Monitoring).alerts.has_receivers:
         return
     path, senders = ("monitoring", "alerts"), len(cluster.with_role(Role.MONITORING))
@@ -427,8 +437,8 @@ def _check_disks(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report each directory of a service that is set to a directory of the operating system, such as /var.
 
-    /proc and /sys are always errors. A vital directory is an error if the service does not run as root, because its
-    user would become the owner. The other cases work, and get only a warning.
+    /proc and /sys are always errors. One of the `_VITAL_DIRECTORIES` is an error if the service does not run as root,
+    because the service's user would become the directory's owner. The other cases work, and get only a warning.
     """
     # An SSH user other than root needs access to /home.
     has_non_root_user = any(host.ssh.user != "root" for host in cluster.hosts)
@@ -464,7 +474,7 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
                 message = f"every {program} would have the same `{flag}`"
                 reader.complain(("mesos", program, "flags", flag), message, involved=_list_role_keys(cluster.hosts))
 
-    # A section of `host_settings` may also apply to several hosts, if it is for a set.
+    # The same mistake is possible in `host_settings`, where one section can apply to a named set of hosts.
     key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
     for path, host_count in Counter(key_paths).items():
         if host_count > 1:
@@ -472,14 +482,17 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 
 def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report a `mesos.prefix` that does not suit Clusterd, and Clusterd's flags in another distribution."""
+    """Report a `mesos.prefix` that does not suit Clusterd, and flags of Clusterd that are given to the bundled
+    runtime.
+    """
     distribution = cluster.distribution
     if isinstance(distribution, Clusterd) and cluster.mesos.prefix != distribution.PREFIX:
         message = f"Clusterd's packages install to {distribution.PREFIX}"
         reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
 
+    # Only the bundled runtime has KNOWN_FLAGS, which means that mesosctl knows all its flags.
     if not cluster.can(Capability.KNOWN_FLAGS):
-        # A tarball, a package of any name or a preinstalled Mesos may in fact be Clusterd.
+        # Any other distribution, such as a tarball or a preinstalled Mesos, may in fact be Clusterd.
         return
     for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_collect_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
@@ -492,7 +505,10 @@ def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 
 
 def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report unknown flags, with which the bundled Marathon would not start. Other Marathons may have more flags."""
+    """Report unknown flags, because the bundled Marathon would refuse to start.
+
+    Another Marathon is not checked, because it may have flags that mesosctl does not know.
+    """
     if not cluster.can(Capability.KNOWN_FLAGS):
         return
     known = load_marathon_flags()
@@ -506,7 +522,7 @@ def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
 def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     """Report unknown names in the agents' flag `isolation`.
 
-    Nothing is checked if modules may add isolators, or if the flag's value is in a file.
+    Nothing is checked if Mesos modules may add isolators, or if the flag has the form `file://PATH`.
     """
     value = flags.get("isolation", "")
     has_modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
@@ -590,10 +606,10 @@ def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsRea
 
 
 def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Warn if a flag makes Marathon log in to Mesos as one principal with the secret of another.
+    """Warn if a flag makes Marathon log in to Mesos as one principal, but with the secret of another principal.
 
-    This happens because `mesosctl init` writes that flag, and the user may later choose another principal in
-    `mesos.authentication`.
+    `mesosctl init` writes the flag `mesos_authentication_principal` into the inventory. The operator may later choose
+    another principal in `mesos.authentication.marathon`, and forget to change the flag.
     """
     flag, authentication = "mesos_authentication_principal", cluster.mesos.authentication
     principal = cluster.marathon.flags.get(flag)
@@ -652,7 +668,8 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     """
     authentication = cluster.mesos.authentication
     principals = authentication.credentials if authentication else {}
-    # With `secure: true`, the principals are generated. They are unknown here if an earlier error has prevented that.
+    # With `secure: true`, mesosctl generates the credentials. If an earlier error has prevented that, `authentication`
+    # is None, and we cannot tell which principals will exist.
     are_principals_known = authentication or not cluster.secure
     for admin in cluster.hardening.admin_credentials or ():
         if admin not in principals and are_principals_known:
@@ -693,5 +710,8 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
 
 
 def _list_role_keys(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:
-    """Return the key paths of all hosts' roles, for `involved`. They also cover hosts that could not be read."""
+    """Return the paths of all hosts' `roles` keys, for the argument `involved`.
+
+    The path with ANY stands for the hosts that were invalid, and are therefore missing from `hosts`.
+    """
     return (("hosts", ANY), *(("hosts", host.name, "roles") for host in hosts))

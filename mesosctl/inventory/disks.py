@@ -13,7 +13,7 @@ from mesosctl.model import DeclaredCluster, Disk, DiskType, Role
 from mesosctl.settings.reader import KeyPath, SettingsReader
 
 ServiceDirectory = tuple[KeyPath, str, Role]
-"""The key that sets a directory, its path, and the role of the hosts that have it."""
+"""A directory of a service, as (the inventory key that sets it, the directory, the role that runs the service)."""
 
 
 def check_disks(
@@ -25,8 +25,7 @@ def check_disks(
 ) -> None:
     """Report each disk of an agent that overlaps with another disk or directory, or lacks a required size.
 
-    `directories` are the directories of the services. `reserved` are those of the operating system, and `volatile` are
-    those that a reboot empties.
+    `system_dirs` belong to the operating system, and `volatile_dirs` are emptied by a reboot.
     """
     for host in cluster.with_role(Role.AGENT):
         agent = cluster.agent(host)
@@ -45,7 +44,7 @@ def _find_disk_problems(
 ) -> Iterator[tuple[str, str]]:
     """Yield (message, what is expected instead) for each problem of a disk.
 
-    `purpose_by_path` has the directories that are already in use on the host.
+    `purpose_by_path` maps each directory that is already in use on the host to a description of its use.
     """
     expected = "a directory that only this disk uses, such as /mnt/db"
     if disk.path in reserved:
@@ -54,5 +53,6 @@ def _find_disk_problems(
     for path, purpose in purpose_by_path.items():
         if PurePosixPath(path).is_relative_to(disk.path) or PurePosixPath(disk.path).is_relative_to(path):
             yield f"the disk {disk.path} overlaps with {purpose}, {path}", expected
+    # A disk of the type PATH is only a directory, so its size cannot be taken from its file system.
     if disk.type is DiskType.PATH and disk.size is None:
         yield f"the disk {disk.path} needs a `size`, because it may share its file system", "a size such as 200GB"

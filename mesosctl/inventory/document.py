@@ -1,11 +1,12 @@
 """Edits the text of a YAML document, such as an inventory, and keeps its comments, order, quotes and line ends.
 
-An edit is made of "splices", which each replace a range of the text. The edit also states which values the document
-must have afterwards. The new text is parsed and compared with those values. So an anchor or an unforeseen layout can
-make an edit fail with `UnsafeEdit`, but cannot make it change anything else.
+An edit consists of *splices*. Each splice replaces a range of the text. The edit also states which values the document
+must have afterwards, and the new text is parsed and compared with those values. A YAML anchor or an unforeseen layout
+can therefore make an edit fail with `UnsafeEdit`, but can never make it change other values.
 
-An "entry" is a key with its value. A "mark" is a line and a column, and a node's `mark` is where the node starts.
-"Flow" is YAML's style with brackets and braces, and `format_flow` writes any value in that style.
+In the parsed tree, a node's `mark` is the line and column where the node starts, both counted from 1. An "entry" is a
+key together with its value. "Flow" is YAML's style with brackets and braces, and `format_flow` writes any value in that
+style.
 """
 
 from __future__ import annotations
@@ -23,7 +24,10 @@ from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.yaml_parser import find_end_of_flow_entry, parse_yaml
 
 ItemChange = Callable[[str], Sequence[str]]
-"""A function that returns the items that replace one item of a list: none, the item itself, or others."""
+"""A function that gets one item of a list, and returns the items to put in its place.
+
+It returns `[]` to remove the item, and `[item]` to keep it.
+"""
 
 
 class UnsafeEdit(Exception):
@@ -90,7 +94,7 @@ class Document:
     def with_value(self, path: KeyPath, value: str, *, written: str = "") -> Document:
         """Return the document with a new scalar value for an existing key.
 
-        `written` is the YAML text for the value, if that differs from the value itself.
+        Pass `written` if the value must be written differently in YAML, for example in quotes.
         """
         node = self.node(path)
         if not isinstance(node, nodes.Scalar):
@@ -101,7 +105,7 @@ class Document:
         return self._apply_splices([_Splice(start, end, gap + (written or value))], {path: value})
 
     def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
-        """Return the document with a new key, whose `value` has the YAML text `written`.
+        """Return the document with a new key. `value` is the key's value, and `written` is the YAML text of that value.
 
         The key is inserted at `line`, or by default before the other keys of its mapping. In a mapping that is written
         in braces, the new key always comes first.
@@ -120,7 +124,7 @@ class Document:
 
     @property
     def end_line(self) -> int:
-        """The number of the line after the last one, at which `with_key` appends to the document."""
+        """The number of the line after the last one. Pass it to `with_key` to append a key to the document."""
         return len(self._line_starts) + 1
 
     def without_key(self, path: KeyPath) -> Document:
@@ -139,8 +143,8 @@ class Document:
     ) -> Document:
         """Return the document with a copy of the entry at `path` under the new name `key`.
 
-        With `keep`, the copy follows the original. Otherwise it replaces the original. `rewrite` can change the text of
-        the copy, and `value` is what the copy must contain after that.
+        With `keep`, the copy is inserted after the original. Otherwise the copy replaces the original. `rewrite` can
+        change the text of the copy. `value` is the value that the rewritten copy must have.
         """
         start, end = self._locate_entry(path)
         old_key = self._find_key_node(path)
@@ -157,9 +161,10 @@ class Document:
         return self._apply_splices([_Splice(start, end, rewrite(copied_text))], {path: _REMOVED, **changes})
 
     def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
-        """Return the document with each item of these lists replaced by what the list's function returns for it.
+        """Return the document with the items of some lists replaced.
 
-        The lists are edited together, because one may be an alias of another. Their shared text is then changed only
+        `changes` has a function for the path of each list, and that function is applied to every item. All lists are
+        edited in one call, because one list may be a YAML alias of another. Their shared text must be changed only
         once.
         """
         splices_by_node: dict[int, list[_Splice]] = {}
@@ -213,19 +218,21 @@ class Document:
         return splices
 
     def _splice_item(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
-        """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `written`.
+        """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `new_texts`.
 
-        If `written` is empty, the item is removed. A comment after the item stays with the first replacement. `is_text`
-        says that the list is written as one string.
+        If `new_texts` is empty, the item is removed. A comment after the item stays with the first replacement.
+        `is_text` is true if the whole list is written as one string, such as `a, b, c`.
         """
         line_start = self._text.rfind("\n", 0, start) + 1
         line_end = self._text.find("\n", end) + 1 or len(self._text)
         before, after = self._text[line_start:start], self._text[end:line_end]
+        # The line may also have a leading dash, a trailing comma and a comment.
         is_alone_in_line = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
 
         if is_alone_in_line and not written:
             return _Splice(line_start, line_end, "")
 
+        # If the list has one item on each line and no commas, give each further item a line of its own.
         has_item_per_line = is_alone_in_line and (is_text or "-" in before) and not after.lstrip().startswith(",")
         if has_item_per_line:
             first_item, *further_items = written
@@ -237,6 +244,8 @@ class Document:
             return _Splice(start, end, ", ".join(written))
 
         # Remove the item together with the separator after it, which is a comma or the spaces before another item.
+        # Remove the item together with the separator after it. The pattern accepts a comma and the spaces up to the
+        # next item, or else a comma alone, or else only the spaces up to the next item.
         if separator := re.match(r"[ \t]*,[ \t]*(?=[^\s#])|[ \t]*,|[ \t]+(?=[^\s#\]])", after):
             return _Splice(start, end + separator.end(), "")
 
@@ -282,9 +291,10 @@ class Document:
         return spans
 
     def _apply_splices(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
-        """Return the document after the splices. Raise UnsafeEdit unless it differs from this one by exactly `changes`.
+        """Apply the splices, and return the new document.
 
-        `changes` has the new value for each path, or `_REMOVED`.
+        `changes` has the expected new value for each path, or `_REMOVED`. Raise UnsafeEdit if the new document differs
+        from the old one in any other way.
         """
         text = self._text
         # Start at the end of the text, so that the offsets of the remaining splices stay valid.
@@ -309,7 +319,9 @@ class Document:
         return parent.entries[path[-1]][0]
 
     def _is_in_braces(self, path: KeyPath) -> bool:
-        """Return whether a key is in a mapping such as `{a: 1, b: 2}`. Top-level keys are always treated as lines."""
+        """Return whether a key is in a mapping such as `{a: 1, b: 2}`. For a top-level key, the answer is always
+        False.
+        """
         parent = self.node(path[:-1])
         return len(path) > 1 and isinstance(parent, nodes.Mapping) and parent.is_flow
 
@@ -325,7 +337,10 @@ class Document:
         return self._line_starts[number - 1] if number <= len(self._line_starts) else len(self._text)
 
     def _line_end_before(self, offset: int) -> str:
-        """Return a line end if the text before `offset` lacks one, as at the end of some files, or else ""."""
+        """Return the line end that must be inserted at `offset` to start a new line, or "" if a line starts there.
+
+        This matters at the end of a file whose last line is not terminated.
+        """
         return self._newline if offset and self._text[offset - 1] not in "\r\n" else ""
 
     def _offset(self, mark: nodes.Mark) -> int:

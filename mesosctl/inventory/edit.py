@@ -1,16 +1,18 @@
-"""The edits that commands make to an inventory file, such as removing a host, while keeping its comments and layout.
+"""Edits an inventory file for commands, for example to remove a host, and keeps the file's comments and layout.
 
-The functions `with_…` and `without_…` return the new content, and `write` saves it. They raise RefusedError, with
-instructions for editing by hand, if the file cannot be edited safely or would no longer be a valid cluster.
+The functions `with_…` and `without_…` return the new content, and `write` saves it. They raise RefusedError if the file
+cannot be edited safely, or would no longer describe a valid cluster. The error says what to edit by hand.
 
-An inventory gives its hosts either in lists by role, such as `masters: [10.0.0.11]` (`origins.has_lists`), or in the
-mapping `hosts`. The edits keep the form that the file has. Words used here:
+An inventory gives its hosts in one of two forms, and the edits keep that form:
 
-- A "list entry" is one host in a list. It has an address, and may have a name, an SSH user and an SSH port.
-  `host.entry` is only the address by which the inventory lists a host.
-- `host_settings` is an optional mapping of further settings. Each of its "sections" is either for one host, or for a
-  named "set" of hosts, which the section lists under `hosts`.
-- The "record" is what the cluster's servers store about the cluster. A `Member` is a host as the record describes it.
+- One list for each role, such as `masters: [10.0.0.11]`. Then `cluster.origins.has_lists` is true. A "list entry" has
+  the host's address, and may have a name, an SSH user and an SSH port.
+- The mapping `hosts`, with the settings of each host under its name.
+
+In both forms, `host.entry` is the bare address by which the inventory lists the host.
+
+The optional mapping `host_settings` has further settings. Each of its sections is either named after one host, or is
+for a "set" of hosts. A set's section lists its members under the key `hosts`.
 """
 
 from __future__ import annotations
@@ -46,6 +48,7 @@ _SCHEMES = ("http", "https", "ftp")
 _KEY_FILE_KEYS = ("key", "passphrase", "config")
 """The keys of `ssh` that say which key file and SSH configuration to use."""
 _ACCOUNT_KEYS = ("user", "password", "sudo", "sudo_password")
+"""The keys of `ssh` that say which user logs in, and how that user becomes root."""
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
@@ -87,9 +90,9 @@ def with_successor(
 ) -> bytes:
     """Return the inventory with a host named `new`, at `address`, that has the roles and settings of the host `old`.
 
-    With `keep`, the new host is added after the old host. Otherwise the old host is removed. The new host gets
-    `zookeeper_id` only if the old host has that key. In an inventory with lists, `user` and `port` replace the old
-    host's SSH user and port.
+    `old` and `new` are host names. With `keep`, the new host is added after the old host. Otherwise the old host is
+    removed. The new host gets `zookeeper_id` only if the old host has that key. In an inventory with lists, `user` and
+    `port` replace the old host's SSH user and port.
     """
     data = read(path) if data is None else data
     cluster = _parse_cluster(path, data)
@@ -97,15 +100,16 @@ def with_successor(
 
     def make_list_entry(item: str) -> str:
         entry = host_entry.parse(item)
-        # A forwarded SSH port leads only to the old host, so the new one does not inherit it.
+        # If the old host has `ssh.address`, its port is forwarded by a gateway and leads only to that host. So the new
+        # host must not inherit the port.
         inherited_port = None if host.ssh.address else entry.port
-        # A name that follows from the address need not be written.
+        # `name_of` returns the default name for an address. A default name need not be written.
         name = None if new == name_of(address) else new
         new_entry = entry._replace(address=address, name=name, user=user or entry.user, port=port or inherited_port)
         return host_entry.format_entry(new_entry)
 
     def make_set_member(item: str) -> str:
-        """Return the new host's name if `item` is the old host's name, or else the new address."""
+        """Return the new host's name if `item` is the old host's name, and otherwise the new host's address."""
         return new if item == host.name else address
 
     def make_item_change(successor: Callable[[str], str]) -> ItemChange:
@@ -125,10 +129,11 @@ def with_successor(
 
 
 def with_member(path: Path, data: bytes, member: Member, peer: Host | None = None) -> bytes:
-    """Return the inventory with a deleted host put back, from what the record says about it.
+    """Return the inventory with a host put back that the operator has deleted from the file.
 
-    The record has no private SSH keys or passwords, and its SSH user may be that of a colleague. So the host gets the
-    SSH user and credentials of `peer`, another host of the inventory.
+    The cluster's servers keep a record of all hosts, and `member` is the deleted host's description in that record. The
+    record has no private SSH keys or passwords, and its SSH user may be a colleague's account. So the host gets the SSH
+    user and credentials of `peer`, which is another host in the inventory.
     """
     cluster, document, settings = _parse_cluster(path, data), Document(data), dict(member.settings)
     if peer and peer.ssh.user != member.user:
@@ -136,8 +141,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 
     with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
         if not cluster.origins.has_lists:
-            # The recorded setting `address` came from `host_settings`, and is still there. It must not replace the
-            # address by which `hosts` lists the host.
+            # A recorded setting `address` came from the host's section in `host_settings`, which is still in the file.
+            # That setting must not replace the address by which `hosts` lists the host.
             settings.pop("address", None)
             if ssh := _copy_ssh_login(document, peer, cluster) | settings.get("ssh", {}):
                 settings["ssh"] = ssh
@@ -157,11 +162,12 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         item = host_entry.format_entry(list_entry._replace(name=name, user=ssh.get("user")))
         for role in map(Role, member.roles):
             key = find_list_key(document.node(()), role)
-            # If a role that runs on the masters by default has no list, do not create one.
+            # Without a list of their own, ZooKeeper and Marathon run on the masters. Creating such a list with only
+            # this host would take the role away from the other masters.
             if key or role not in ON_THE_MASTERS:
                 document = document.with_last_item(key or LISTS[role], item)
 
-        # Its remaining settings go into `host_settings`.
+        # The host's remaining settings go into `host_settings`.
         if settings and document.value((host_settings.KEY,)):
             document = document.with_key((host_settings.KEY, member.name), settings, format_flow(settings))
         elif settings:
@@ -177,8 +183,8 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
 def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequence[Member]) -> None:
     """Raise RefusedError if the inventory numbers its ZooKeeper servers only by the order of `hosts`.
 
-    Call this after a server was deleted from the file, which may have renumbered the others. `members` are the hosts in
-    the cluster record, whose ids the message suggests.
+    Call this after a server was deleted from the file, because that may have renumbered the other servers. `members`
+    are the hosts as the cluster's servers have recorded them. The error suggests their recorded ids.
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
     with _refusing_unsafe_edits(cluster.path, "put the deleted hosts back into it, and run this again"):
@@ -331,9 +337,10 @@ def _format_url(address: str) -> str:
 
 
 def _copy_ssh_login(document: Document, peer: Host | None, cluster: DeclaredCluster) -> dict[str, Any]:
-    """Return the key file, user and passwords from the `ssh` key of `peer`, but not its address, port or jump host.
+    """Return those `ssh` settings of `peer` that another host can reuse: the key file, the user and the passwords.
 
-    Without a peer, return only the settings for the key file, from the first host.
+    The address, port and jump host are left out. Without a peer, return only the first host's settings for the key
+    file.
     """
     ssh = document.value(("hosts", (peer or cluster.hosts[0]).name, "ssh")) or {}
     keys = (*_KEY_FILE_KEYS, *_ACCOUNT_KEYS) if peer else _KEY_FILE_KEYS
@@ -345,7 +352,10 @@ def _find_role_lists(document: Document) -> list[KeyPath]:
 
 
 def _find_set_lists(document: Document) -> list[KeyPath]:
-    """Return the path of `hosts` in each section of `host_settings`. The key exists only in the sections for sets."""
+    """Return the path of the member list (`hosts`) for each section of `host_settings`.
+
+    A section for a single host has no such key, so its path leads nowhere and is later treated as an empty list.
+    """
     return [(host_settings.KEY, name, "hosts") for name in document.value((host_settings.KEY,)) or ()]
 
 
@@ -375,7 +385,7 @@ def _with_copy_of_settings(document: Document, section: KeyPath, new_key: str, *
 def _make_host_replacer(host: Host, replacement: ItemChange) -> ItemChange:
     """Return a function for list items that applies `replacement` to this host's entry, and keeps other entries.
 
-    An item may be a range of hosts. A range that contains this host is split.
+    One item may stand for a range of hosts. If the range contains this host, the range is split around the host.
     """
 
     def change(entry: str) -> Sequence[str]:
@@ -391,11 +401,12 @@ def _refers_to(item: str, host: Host) -> bool:
 
 
 def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving: str) -> Document:
-    """Write explicit names into the lists for the hosts whose derived names the edit would change.
+    """Write explicit names into the lists for the hosts that the edit would otherwise rename.
 
-    A host without an explicit name is named after its address, and that name also depends on how many hosts share the
-    address. `before` is the cluster before the edit, and `leaving` is the name of the host that the edit removes, if
-    any.
+    A host without an explicit name is named after its address. If several hosts share an address and differ in their
+    SSH ports, the name includes the port. So adding or removing one host can change the name of another.
+
+    `before` is the cluster before the edit. `leaving` is the name of the host that the edit removes, or "".
     """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
     if not (after and before.origins.has_lists):
@@ -418,7 +429,7 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
 
 
 def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:
-    """Copy the host `old` in the mapping `hosts` for a new host. Without `keep`, remove the original.
+    """Copy the host `old_name` in the mapping `hosts` for a new host. Without `keep`, remove the original.
 
     The copy gets the new address and ZooKeeper id, and lacks the old machine's `host_keys`.
     """
@@ -437,7 +448,7 @@ def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_i
 
 
 def _drop_key_lines(lines: list[str], key: str) -> Iterator[str]:
-    """Yield the lines of YAML, except those of `key` and its value. Only a key that begins a line is found."""
+    """Yield the lines of YAML, leaving out `key` and its value. Only a key that begins a line is found."""
     key_indent = None
     for line in lines:
         text = line.lstrip()
@@ -452,7 +463,10 @@ def _drop_key_lines(lines: list[str], key: str) -> Iterator[str]:
 
 
 def _validate_edit(before: DeclaredCluster, data: bytes) -> bytes:
-    """Return `data`, or raise RefusedError if it is no valid cluster or changes the id of a ZooKeeper server."""
+    """Return the edited inventory `data` after checking it.
+
+    Raise RefusedError if it does not describe a valid cluster, or if it changes the id of a ZooKeeper server.
+    """
     loaded = read_bytes(data, before.path, require_secrets=False)
     if loaded.cluster is None:
         problems = "; ".join(problem.message for problem in loaded.errors)

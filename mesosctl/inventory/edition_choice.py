@@ -1,11 +1,14 @@
-"""Chooses the edition of the defaults for an inventory that has lists of hosts and no `defaults` key.
+"""Chooses the edition of the defaults for a cluster whose inventory does not name one.
 
-An edition is a numbered set of default settings (see `editions`), and `cluster.defaults` is its number. A new cluster
-gets the latest edition, which is then written into the inventory. An existing cluster keeps the edition in its
-"record", which its servers store and this machine caches. So neither a newer mesosctl nor an older checkout of the
-inventory changes the cluster's behaviour.
+An edition is a numbered set of default settings. The inventory's key `defaults` selects it, so `cluster.defaults` is
+the edition's number. `cluster.origins.omits_edition` is true if the inventory leaves the choice to this module.
 
-`facts` are what each host has reported about itself.
+A new cluster gets the latest edition, and the number is then written into the inventory. An existing cluster keeps its
+edition, so that neither a newer mesosctl nor an older checkout of the inventory changes its behaviour. For this purpose
+the number is also part of the cluster's *record*, which the ZooKeeper and master hosts store. This machine caches a
+copy of the record.
+
+`facts` are what each host has reported about itself, by host name.
 """
 
 from __future__ import annotations
@@ -44,7 +47,7 @@ def describe_assumption(cluster: DeclaredCluster) -> str:
 
 
 def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with the latest edition if it is new, and otherwise with the one that it has had."""
+    """Return the cluster with the latest edition if the cluster is new, and otherwise with its recorded edition."""
     if not cluster.origins.omits_edition:
         return cluster
 
@@ -54,10 +57,11 @@ def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """Write a new cluster's edition into its inventory. Return a message for the operator, or "" if there is none.
+    """Write a new cluster's edition into its inventory, and return a message for the operator, or "".
 
-    `facts` are the hosts' facts from before the run. Several processes may call this at once. Raise MesosctlError if
-    the cluster's state folder cannot be written.
+    This is called after a command has changed the cluster. `facts` are the hosts' facts from before that command.
+    Several processes may call this function at once. Raise MesosctlError if the cluster's state folder cannot be
+    written.
     """
     number = cluster.defaults or FIRST
 

@@ -5,16 +5,16 @@ released edition never changes, so that a newer mesosctl does not change a runni
 next edition. A key that the inventory sets always wins. A default that the cluster cannot support is "left out": it is
 not applied, and the operator gets a note with the reason.
 
-An inventory with lists such as `masters` and `agents` need not name an edition. Only the hosts can then tell which one
-the cluster has (see `edition_choice`). So the first edition is applied while the file is read, and `apply_edition`
-later adds or removes the others. Those later editions must therefore not set a key, such as `secure`, from which other
-settings are derived during reading.
+An inventory with lists such as `masters` and `agents` need not name an edition. The cluster's edition is then stored on
+its hosts, and is not known yet while the file is read. So the defaults are applied in two steps. `with_first_edition`
+runs during reading, and `apply_edition` adds or removes the later editions afterwards. Some settings are derived from
+keys such as `secure` during reading, so only the first edition may set such a key.
 
-`cluster.origins` records what became of each key that has a default:
+`cluster.origins` records what became of the keys that have a default:
 
-    overridden   the inventory sets the key itself
-    edition      the key has the edition's value
-    left_out     the cluster cannot support the default, with the reason
+    origins.overridden   the keys that the inventory sets itself
+    origins.edition      the keys that got the edition's value
+    origins.left_out     the keys whose default the cluster cannot support, with the reasons
 """
 
 from __future__ import annotations
@@ -36,14 +36,18 @@ from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
 
 LONGEST_TASK_USER = 20
-"""The longest `task_user` to which the hash of a Marathon group can be appended within a user name's 32 characters."""
+"""The maximum length of `hardening.task_user` if each Marathon group gets its own Unix account.
+
+Such an account's name may be `task_user` plus a hash of the group's name, and must fit into 32 characters.
+"""
 
 
 @frozen()
 class Need:
     """A condition that a cluster must meet to get a default.
 
-    `is_met` sees the cluster with the inventory's own settings, and with the defaults that are listed earlier.
+    `is_met` gets the cluster with the inventory's own settings, and with those defaults that come earlier in
+    `EDITIONS`.
     """
 
     is_met: Callable[[DeclaredCluster], bool]
@@ -80,6 +84,7 @@ def _has_no_host_in_names_network(cluster: DeclaredCluster) -> bool:
 
 
 def _has_usual_principal(cluster: DeclaredCluster) -> bool:
+    """Return whether Marathon logs in to Mesos as `marathon`, or the inventory names no principal for it."""
     authentication = cluster.mesos.authentication
     return authentication is None or authentication.marathon in (None, "marathon")
 
@@ -88,8 +93,8 @@ def _need_capability(capability: Capability) -> Need:
     return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
 
 
-# Only mesosctl's bundled runtime has KNOWN_FLAGS. Other distributions of Mesos may run a Marathon that lacks a feature,
-# and an inventory does not say which Marathon they run.
+# KNOWN_FLAGS is true only for the bundled runtime, which is mesosctl's own Mesos and Marathon. With another
+# distribution, mesosctl cannot tell from the inventory which Marathon runs, or which features that Marathon has.
 _KNOWN_MARATHON = _need_capability(Capability.KNOWN_FLAGS)
 _SUPPORTS_SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
 _SUPPORTS_INGRESS = Need(
@@ -146,22 +151,26 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("tasks.enforce_cpus", True, (_need_capability(Capability.TASK_LIMITS),)),
         Default("tasks.limit_swap", True, (_need_capability(Capability.TASK_LIMITS),)),
         Default("docker.live_restore", True, (_need_capability(Capability.DOCKER_RESTART),)),
-        # This default must not reach a Marathon that the operator has installed. Only the host can tell who installed
-        # its Marathon, so `tasks.marathon` makes that exception.
+        # Edition 1 sets this flag only for the bundled runtime, and edition 2 sets it for every distribution. A
+        # Marathon that the operator has installed must not get the flag. Only the host knows who installed its
+        # Marathon, so `tasks/marathon/flags.py` removes the flag again on such a host.
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode"),
     ),
 }
-"""What each edition adds to the one before it. For a new edition, also raise `LATEST_EDITION`."""
+"""What each edition adds to the previous edition. When you add an edition, also raise `LATEST_EDITION`."""
 FIRST, LATEST = FIRST_EDITION, LATEST_EDITION
 _COMPONENT_SECTIONS = {"ingress": Ingress}
-"""The sections that have defaults, but are not fields of the cluster. They are in the mapping `Cluster.own`."""
+"""The inventory sections that have defaults, but are not fields of the cluster.
+
+The cluster keeps their settings in its mapping `own`, keyed by these classes.
+"""
 
 
 def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> DeclaredCluster:
     """Return the cluster with the first edition's defaults for the keys that its inventory does not set.
 
-    A cluster without any edition does not get them. It only records which defaults it lacks, in
-    `origins.missing_defaults`.
+    A cluster may have no edition at all, if its inventory has the mapping `hosts` and no key `defaults`. Its settings
+    then stay unchanged, and the keys that the first edition would set are only recorded in `origins.missing_defaults`.
     """
     keys_in_inventory = (
         default.key for edition in EDITIONS.values() for default in edition if reader.mentions(default.path)
@@ -175,15 +184,15 @@ def with_first_edition(cluster: DeclaredCluster, reader: SettingsReader) -> Decl
 
 
 def apply_edition(cluster: AnyCluster, number: int) -> AnyCluster:
-    """Return the cluster with the defaults of edition `number`. It must already have those of the first edition.
+    """Return the cluster with the defaults of edition `number`. `with_first_edition` must have been applied before.
 
     The defaults of all editions after the first are removed beforehand, so this can also go back to an earlier edition.
     """
     later = [default for edition, defaults in EDITIONS.items() if edition > FIRST for default in defaults]
     later_keys = {default.key for default in later}
 
-    # Removing a later edition's default unsets its key. So if the first edition has a value for that key too, it must
-    # be applied again.
+    # Removing a later edition's default unsets its key. If the first edition has a value for the same key, that value
+    # must be applied again.
     to_apply: list[Default] = []
     for edition, defaults in EDITIONS.items():
         if edition <= number:
@@ -213,7 +222,7 @@ def _with_defaults(cluster: AnyCluster, defaults: Iterable[Default]) -> AnyClust
 
 
 def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCluster:
-    """Undo these defaults: unset each key that an edition has set, and drop the notes on those that were left out."""
+    """Undo these defaults: unset each key that got its value from an edition, and drop the "left out" notes."""
     keys, origins = {default.key for default in defaults}, cluster.origins
     for default in defaults:
         if default.key in origins.edition:
@@ -225,7 +234,8 @@ def _without_defaults(cluster: AnyCluster, defaults: Sequence[Default]) -> AnyCl
 def without_unsupported_ingress(cluster: DeclaredCluster) -> DeclaredCluster:
     """Return the cluster without the role ingress, if that role is optional and the distribution may not support it.
 
-    A host that has no other role keeps the role ingress.
+    A role is optional if the inventory lists it in `optional_roles`. A host that has no other role keeps the role
+    ingress.
     """
     ingress = {Role.INGRESS}
     if (
