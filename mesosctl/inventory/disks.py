@@ -18,9 +18,9 @@ ServiceDirectory = tuple[KeyPath, str, Role]
 
 def check_disks(
     cluster: DeclaredCluster,
-    directories: Collection[ServiceDirectory],
-    reserved: Collection[str],
-    volatile: Collection[str],
+    service_dirs: Collection[ServiceDirectory],
+    system_dirs: Collection[str],
+    volatile_dirs: Collection[str],
     reader: SettingsReader,
 ) -> None:
     """Report each disk of an agent that overlaps with another disk or directory, or lacks a required size.
@@ -29,25 +29,25 @@ def check_disks(
     """
     for host in cluster.with_role(Role.AGENT):
         agent = cluster.agent(host)
-        purpose_by_path = {path: ".".join(key) for key, path, role in directories if host.has(role)}
+        purpose_by_path = {path: ".".join(key) for key, path, role in service_dirs if host.has(role)}
         purpose_by_path |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
-        purpose_by_path |= dict.fromkeys(volatile, "a directory that a reboot empties")
+        purpose_by_path |= dict.fromkeys(volatile_dirs, "a directory that a reboot empties")
         for index, disk in enumerate(agent.disks):
-            for message, expected in _find_disk_problems(disk, purpose_by_path, reserved):
+            for message, expected in _find_disk_problems(disk, purpose_by_path, system_dirs):
                 # `origin` is the path of the inventory key from which this host gets its disks.
                 reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
             purpose_by_path[disk.path] = "another disk"
 
 
 def _find_disk_problems(
-    disk: Disk, purpose_by_path: dict[str, str], reserved: Collection[str]
+    disk: Disk, purpose_by_path: dict[str, str], system_dirs: Collection[str]
 ) -> Iterator[tuple[str, str]]:
     """Yield (message, what is expected instead) for each problem of a disk.
 
     `purpose_by_path` maps each directory that is already in use on the host to a description of its use.
     """
     expected = "a directory that only this disk uses, such as /mnt/db"
-    if disk.path in reserved:
+    if disk.path in system_dirs:
         yield f"{disk.path} belongs to the operating system", expected
         return
     for path, purpose in purpose_by_path.items():

@@ -206,18 +206,18 @@ class Document:
 
     def _splice_items(self, path: KeyPath, change: ItemChange) -> list[_Splice]:
         """Return the splices that apply `change` to each item of the list at `path`."""
-        is_text = isinstance(self.node(path), nodes.Scalar)
+        is_string_list = isinstance(self.node(path), nodes.Scalar)
         splices = []
         for item, start, end in self._locate_items(path):
             replacement = list(change(item))
             if replacement == [item]:
                 continue
-            as_yaml = str if is_text else format_flow
-            written = [self._text[start:end] if new == item else as_yaml(new) for new in replacement]
-            splices.append(self._splice_item(start, end, written, is_text=is_text))
+            as_yaml = str if is_string_list else format_flow
+            new_texts = [self._text[start:end] if new == item else as_yaml(new) for new in replacement]
+            splices.append(self._splice_item(start, end, new_texts, is_text=is_string_list))
         return splices
 
-    def _splice_item(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
+    def _splice_item(self, start: int, end: int, new_texts: Sequence[str], *, is_text: bool) -> _Splice:
         """Return the splice that replaces the list item from `start` to `end` by the YAML texts in `new_texts`.
 
         If `new_texts` is empty, the item is removed. A comment after the item stays with the first replacement.
@@ -229,19 +229,19 @@ class Document:
         # The line may also have a leading dash, a trailing comma and a comment.
         is_alone_in_line = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
 
-        if is_alone_in_line and not written:
+        if is_alone_in_line and not new_texts:
             return _Splice(line_start, line_end, "")
 
         # If the list has one item on each line and no commas, give each further item a line of its own.
         has_item_per_line = is_alone_in_line and (is_text or "-" in before) and not after.lstrip().startswith(",")
         if has_item_per_line:
-            first_item, *further_items = written
+            first_item, *further_items = new_texts
             further_lines = "".join(f"{before}{item}{self._newline}" for item in further_items)
             if further_lines:
                 further_lines = self._line_end_before(line_end) + further_lines
             return _Splice(start, line_end, first_item + after + further_lines)
-        if written:
-            return _Splice(start, end, ", ".join(written))
+        if new_texts:
+            return _Splice(start, end, ", ".join(new_texts))
 
         # Remove the item together with the separator after it, which is a comma or the spaces before another item.
         # Remove the item together with the separator after it. The pattern accepts a comma and the spaces up to the

@@ -428,23 +428,25 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
     )
 
 
-def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:
+def _with_copy_of_host(
+    document: Document, old_name: str, new_host: HostEntry, zookeeper_id: int, *, keep: bool
+) -> Document:
     """Copy the host `old_name` in the mapping `hosts` for a new host. Without `keep`, remove the original.
 
     The copy gets the new address and ZooKeeper id, and lacks the old machine's `host_keys`.
     """
-    settings = {key: value for key, value in document.value(("hosts", old)).items() if key != "host_keys"}
-    if "address" in settings or new.address != new.name:
-        settings["address"] = new.address
+    settings = {key: value for key, value in document.value(("hosts", old_name)).items() if key != "host_keys"}
+    if "address" in settings or new_host.address != new_host.name:
+        settings["address"] = new_host.address
     if settings.get("zookeeper_id"):
         settings["zookeeper_id"] = str(zookeeper_id)
 
     def rewrite(text: str) -> str:
         text = "".join(_drop_key_lines(text.splitlines(keepends=True), "host_keys"))
-        text = re.sub(r"""(\baddress:\s*)("[^"]*"|'[^']*'|[^\s,}#]+)""", rf"\g<1>{new.address}", text, count=1)
+        text = re.sub(r"""(\baddress:\s*)("[^"]*"|'[^']*'|[^\s,}#]+)""", rf"\g<1>{new_host.address}", text, count=1)
         return re.sub(r"""(\bzookeeper_id:\s*)["']?\d+["']?""", rf"\g<1>{zookeeper_id}", text, count=1)
 
-    return document.with_sibling(("hosts", old), new.name or new.address, settings, rewrite, keep=keep)
+    return document.with_sibling(("hosts", old_name), new_host.name or new_host.address, settings, rewrite, keep=keep)
 
 
 def _drop_key_lines(lines: list[str], key: str) -> Iterator[str]:

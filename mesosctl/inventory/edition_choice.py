@@ -22,7 +22,7 @@ from mesosctl.inventory.editions import FIRST, LATEST, apply_edition
 from mesosctl.model import Cluster, DeclaredCluster
 from mesosctl.model.private_files import lock_state_folder
 from mesosctl.model.state import ClusterState
-from mesosctl.tasks.record import edition
+from mesosctl.tasks.record import edition as recorded_edition
 
 
 def is_undecided(cluster: DeclaredCluster) -> bool:
@@ -51,8 +51,12 @@ def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     if not cluster.origins.omits_edition:
         return cluster
 
-    # The record may have an edition that only a later release knows. A safety check refuses that cluster.
-    number = LATEST if edition.is_new(cluster, facts) else min(edition.read_recorded(cluster, facts), LATEST)
+    if recorded_edition.is_new(cluster, facts):
+        number = LATEST
+    else:
+        # A later release of mesosctl may have recorded an edition that this release does not know. Use the latest known
+        # edition for now. A safety check will refuse to change such a cluster.
+        number = min(recorded_edition.read_recorded(cluster, facts), LATEST)
     return cluster if number == cluster.defaults else apply_edition(cluster, number)
 
 
@@ -65,10 +69,12 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """
     number = cluster.defaults or FIRST
 
-    # Write only after the cluster's first run: no host was part of a cluster before it, or it was killed before it
-    # could write the cluster's name into the inventory. Any other inventory may be an old checkout, which stays
-    # unchanged so that it can be updated without a conflict.
-    is_first_run = cluster.origins.is_unnamed or all(map(edition.is_blank, facts.values()))
+    # Edit the inventory only when the cluster is first set up. Later on, an inventory without an edition may be an old
+    # checkout, and an edit would cause a conflict when the operator updates that checkout.
+    #
+    # The first run also writes the cluster's name into the inventory. If the name is still missing, the first run was
+    # killed too early, and this run takes its place. A host "is blank" if it has never been part of a cluster.
+    is_first_run = cluster.origins.is_unnamed or all(map(recorded_edition.is_blank, facts.values()))
     lacks_edition = cluster.origins.omits_edition and number != FIRST
     if not (is_first_run and lacks_edition):
         return ""
