@@ -1,9 +1,11 @@
 """Safety checks, which refuse a run that would lose data or cannot work, before any host is changed.
 
-A run applies *stages*, such as `packages` or `agents`, and each stage sets up some *components*, such as Docker or the
-proxy. The table `CHECKS` says which components each check protects. Every command that applies one of them has to pass
-those checks, so no command chooses its own. A check looks at a `SurveyedRun`, or *survey*: the inventory, and the
-*facts* that the hosts have reported. It yields a *refusal*, a `Problem`, for each objection.
+A run applies *stages*, such as `packages` or `agents`. Each stage sets up some *components*, such as Docker or the
+proxy. The table `CHECKS` says which components each check protects. A command that changes a component must pass all
+checks that protect the component, so commands do not choose their checks themselves.
+
+A check gets a `SurveyedRun`, which has the inventory and the *facts* that the hosts have reported. The check yields a
+`Problem`, also called a *refusal*, for each reason to stop the run.
 
 The check in `identity` is not in the table, because it runs before everything else: nothing is even planned for hosts
 that belong to another cluster.
@@ -53,17 +55,17 @@ from mesosctl.tasks.zookeeper import members
 
 
 def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
-    """Return the refusals about which servers form the ZooKeeper ensemble. The first rule that objects decides."""
+    """Return the refusals about which servers form the ZooKeeper ensemble. Only the first failing rule is reported."""
     cluster, facts = survey.cluster, survey.ensembles
     if split := list(zookeeper_split.find_refusals(cluster, facts)):
-        # A server has split off from the ensemble. The rules below would mistake it for the ensemble, and advise the
-        # operator to join it.
+        # A server has split off from the ensemble, and runs on its own. The rules below would mistake that server for
+        # the ensemble, and advise the operator to let the other servers join it.
         return split
-    # New, empty servers could outvote those that still have data from before a reset.
+    # A reset may have kept the data of some servers. New, empty servers could outvote them, and the data would be lost.
     if data_loss := list(zookeeper_members.check_data_kept_by_reset(cluster, facts, survey.facts)):
         return data_loss
 
-    # If the run changes the members one at a time, only its first step has to be safe now.
+    # If the run adds or removes ZooKeeper servers one at a time, only its first step has to be safe now.
     changes = members.plan_changes(cluster, facts) if survey.changes_members else ()
     cluster_after_first_step = changes[0].after if changes else cluster
     return zookeeper_members.find_refusals(cluster_after_first_step, facts)
@@ -72,13 +74,18 @@ def _check_zookeeper_members(survey: SurveyedRun) -> Iterable[Problem]:
 def _check_ownership(survey: SurveyedRun) -> Iterable[Problem]:
     """Return the refusals about files, directories and ports that belong to other programs.
 
-    ZooKeeper's own refusals are passed in, so that no `--accept` is suggested for a conflict that they refuse outright.
+    The operator can override these refusals with `--accept`. But ZooKeeper's checks may refuse the same conflict and
+    allow no override. Their refusals are passed in, so that no useless `--accept` is suggested.
     """
     return ownership.find_refusals(survey.facts, zookeeper.find_refusals(survey.cluster, survey.facts))
 
 
 def _check_first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
-    """Refuse to generate a cluster's secrets if the servers were asked whether it has some, and none has answered."""
+    """Refuse to generate new secrets for a cluster if no server could be reached to tell whether it already has
+    secrets.
+
+    The check is skipped for a run that has not tried to reach the servers.
+    """
     servers_were_asked = survey.servers is not None
     if not (survey.facts and servers_were_asked):
         return ()
@@ -86,7 +93,7 @@ def _check_first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _check_certificates(survey: SurveyedRun) -> Iterable[Problem]:
-    """Refuse a run that needs new certificates, if this machine lacks the CA's key."""
+    """Refuse a run that needs new certificates, if the machine that runs mesosctl lacks the CA's key."""
     vault = survey.cluster.vault  # the secrets of a secured cluster
     if not vault or vault.signer:  # `signer` is the CA with its key
         return ()
@@ -99,7 +106,7 @@ def _check_remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
 
 
 def _make_component_check(component: Component) -> SafetyCheck:
-    """Return a check that applies a component's own `refusals` to each host of the run that has answered."""
+    """Return a check that asks a component for its own refusals, on each host of the run that has answered."""
 
     def find(survey: SurveyedRun) -> Iterator[Problem]:
         for host in survey.hosts:
@@ -109,6 +116,7 @@ def _make_component_check(component: Component) -> SafetyCheck:
     return SafetyCheck(f"host of {component.service}", find, components_of_stages(component.stage))
 
 
+# Sets of components that several checks protect.
 _SETUP = components_of_stages("packages", "configure")
 _WITH_PACKAGES = components_of_stages("packages", "names", "ingress", "monitoring")
 _SERVICES = components_of_stages(*(component.stage for component in COMPONENTS))
@@ -154,22 +162,29 @@ CHECKS = (
     ),
     SafetyCheck("remaining quorum", _check_remaining_quorum, components_of_stages("zookeeper"), Effect.REMOVE),
 )
-"""Each check has a name, a function that finds the refusals, and the components that it protects.
+"""All safety checks. Each has a name, a function that finds the refusals, and the components that it protects.
 
-`apply_to_hosts` gives a function the facts of the hosts that the run writes to. `apply_to_ensembles` adds those of the
-other ZooKeeper servers or masters. `needs` lists optional facts: what installing the packages would change
-(`PACKAGES`), and other programs' files and ports that are in the way (`OCCUPANTS`). A check applies to runs that
-install a component, unless it has the effect `START` or `REMOVE`.
+`apply_to_hosts` calls a function with the facts of the hosts that the run writes to. `apply_to_ensembles` also passes
+the facts of the remaining ZooKeeper servers or masters.
+
+`needs` lists facts that are gathered only on request. `PACKAGES` is what installing the packages would change.
+`OCCUPANTS` are the files and ports of other programs that are in the way.
+
+By default, a check applies when its components are installed or configured. With `Effect.START` or `Effect.REMOVE`, it
+applies when they are started or removed instead.
 """
 
 
 def select_checks(touched: Collection[tuple[str, Effect]]) -> list[SafetyCheck]:
-    """Return the checks that apply to a run. `touched` has a pair (component, effect) for everything that it does."""
+    """Return the checks that apply to a run.
+
+    `touched` lists what the run does, as pairs of a component's name and an effect, such as installing or removing.
+    """
     return [check for check in CHECKS if any((name, check.effect) in touched for name in check.protects)]
 
 
 def list_bootstrap_checks() -> list[SafetyCheck]:
-    """Return the checks of a run through all stages."""
+    """Return the checks that apply to `bootstrap`, which installs all components."""
     return [check for check in CHECKS if check.effect is Effect.INSTALL]
 
 
@@ -180,11 +195,13 @@ def run_checks(checks: Iterable[SafetyCheck], survey: SurveyedRun) -> list[Probl
 def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None, *, in_steps: bool = False
 ) -> list[Problem]:
-    """Return the refusals that `bootstrap` would meet, for commands that only report them.
+    """Return the refusals that `bootstrap` would meet. This is for commands that only report them, such as `doctor`.
 
-    `servers` has the facts of servers that are not in `facts`. `in_steps` means that ZooKeeper's members would be
-    changed one at a time. A check is skipped if the optional facts that it needs were not gathered. For example,
-    `doctor` does not simulate the installation of packages.
+    `servers` has the facts of the servers that are not in `facts`. `in_steps` means that ZooKeeper servers would be
+    added or removed one at a time.
+
+    A check is skipped if it `needs` facts that were not gathered. For example, `doctor` does not simulate the
+    installation of packages.
     """
     gathered = {extra for extra in Extra if all(map(extra.is_in, facts.values()))}
     hosts = [host for host in cluster.hosts if host.name in facts]

@@ -1,9 +1,11 @@
 """Refuses changes to Mesos agents that would kill their tasks or lose persistent volumes.
 
 After a restart, an agent finds its tasks through the checkpoints in its work_dir. An executor finds its agent by
-address, and keeps the settings that it was started with. The checks compare the flags that an agent has now (from
-`facts`, which its host has reported) with the flags that the inventory would give it. Each objection is a `Problem`,
-called a refusal. The operator can override those with `may_be_accepted`.
+address, and keeps the settings that it was started with. Some changes of the agent's flags break these links.
+
+The checks compare the flags that an agent has now with the flags that the inventory would give it. The present flags
+are in `facts`, which the agent's host has reported. Each objection is a `Problem`, called a refusal. If a refusal has
+`may_be_accepted`, the operator can override it with `--accept`.
 """
 
 from __future__ import annotations
@@ -39,20 +41,21 @@ APACHE_CONTAINER_FLAGS = {
     "cgroups_root": "mesos",
     "cgroups_hierarchy": "/sys/fs/cgroup",
 }
-"""Flags by which Apache Mesos finds its containers, with their defaults."""
+"""The flags that tell Apache's agent where its containers are, with their defaults."""
 
 
 class AgentChange(NamedTuple):
-    """A change that would kill an agent's tasks: the id of its refusal, a description, and the advice.
+    """A change that would kill an agent's tasks.
 
-    Hosts with an equal change are reported together.
+    `id` is the id of the refusal, `what` describes the change, and `fix` is the advice. Hosts with the same change are
+    reported together.
     """
 
     id: str
     what: str
     fix: str = DRAIN_ADVICE
     only_grouped: bool = False
-    """Whether the change kills only the tasks that share an executor, such as those of pods."""
+    """Whether the change kills only the tasks that share an executor, such as the tasks of a pod."""
 
 
 ROLE_REMOVED = AgentChange(
@@ -63,7 +66,9 @@ ROLE_REMOVED = AgentChange(
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield all refusals about agents. An `AgentChange` is refused only if it would really cost tasks or volumes."""
+    """Yield all refusals about agents. An `AgentChange` is refused only if the agents really have tasks or volumes to
+    lose.
+    """
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in facts)
     yield from merge_problems(
         problem for host in agents for problem in _check_identity(cluster, host, facts[host.name])
@@ -79,14 +84,14 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield a refusal if an agent could not keep its id, its persistent volumes or its running tasks.
 
-    `agent_identity` decides the agent's `Fate` under its new flags:
+    `plan_reconfiguration` decides the agent's `Fate` under its new flags:
 
         STAYS      it keeps its id and its tasks
         DRAINED    it keeps its id and its volumes, but its tasks would not survive
         RENEWED    it becomes a new agent, which is allowed if it has neither tasks nor volumes
-        SEPARATED  its host is a copy of another host, so it becomes a new agent; this is always refused
+        SEPARATED  its host is a copy of another host, so it becomes a new agent; this needs `--accept`
 
-    `change.former_name` is set if the agent is renewed because both its name and its address have changed.
+    The result has a `former_name` if the agent is renewed because both its name and its address have changed.
     """
     if facts.mesos.agent is None:
         return
@@ -117,7 +122,8 @@ def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Prob
 def _refuse_renamed_agent(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
     """Return the refusal for an agent whose name and address have both changed.
 
-    The usual advice to drain it would not work, because the inventory no longer has the agent that the masters know.
+    Other refusals advise the operator to drain the agent first. That cannot work here, because the masters know the
+    agent under a name that is no longer in the inventory. So the advice is to keep the old name for one run.
     """
     line = format_inventory_line(cluster, host, change.former_name)
     fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
@@ -125,7 +131,9 @@ def _refuse_renamed_agent(cluster: Cluster, host: Host, change: Reconfiguration,
 
 
 def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
-    """Return the data disks that are in use, and that the new `flags` omit or list with another type."""
+    """Return the data disks that are in use, but that the new `flags` leave out or give another type (PATH or
+    MOUNT).
+    """
     assert facts.mesos.agent is not None
     current_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
@@ -142,7 +150,7 @@ def refuse_undrained_agent(cluster: Cluster, host: Host, change: Reconfiguration
 
 
 def _add_policy_advice(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
-    """Return the advice `fix`. If another `reconfiguration_policy` could avoid the problem, suggest that first."""
+    """Return the advice `fix`, after a suggestion to change the flag `reconfiguration_policy` if that could help."""
     if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
     if change.may_be_additive:
@@ -151,7 +159,9 @@ def _add_policy_advice(cluster: Cluster, change: Reconfiguration, fix: str) -> s
 
 
 def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
-    """Return each change that threatens tasks, with the names of its hosts. Agents that have never run are skipped."""
+    """Return each change that threatens tasks, with the names of the affected hosts. Agents that never ran are
+    skipped.
+    """
     groups: dict[AgentChange, list[str]] = {}
     for host in cluster.hosts:
         agent = facts[host.name].mesos.agent if host.name in facts else None
@@ -167,7 +177,10 @@ def _group_hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict
 
 
 def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
-    """Return one sentence about the tasks and one about the volumes that a change would cost, if there are any."""
+    """Return a sentence about the tasks that a change would cost, and a sentence about the volumes.
+
+    Either sentence is left out if nothing of that kind would be lost.
+    """
     losses = []
     tasks = [task for agent in agents for task in (agent.grouped if change.only_grouped else agent.tasks)]
     if tasks:
@@ -181,7 +194,7 @@ def _describe_losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]
 def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
     """Yield the changes to an agent's flags that running tasks would not survive.
 
-    These are a new work_dir, settings by which the agent finds its containers, TLS, and authentication.
+    They concern the work_dir, the settings that connect the agent with its containers, TLS, and authentication.
     """
     assert facts.mesos.agent is not None
     before, after = facts.mesos.agent.flags, agent_flags(cluster, host)
@@ -200,7 +213,8 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
         yield from _find_container_changes(host, facts, after)
 
     switches_tls = is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(after, "LIBPROCESS_SSL_ENABLED")
-    # With `DOWNGRADE`, an agent accepts plain HTTP as well as TLS. It is set while `mesosctl secure` is at work.
+    # With the variable `DOWNGRADE`, an agent accepts plain HTTP as well as TLS, so old executors can still connect.
+    # `mesosctl secure` sets the variable while it turns on TLS step by step.
     if switches_tls and not is_on(after, DOWNGRADE):
         switched = "on" if is_on(after, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
@@ -210,7 +224,7 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
         )
 
     required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, after))
-    # An agent that has a `jwt_secret_key` gives every executor a token, whether or not it requires one.
+    # If the agent already had a `jwt_secret_key`, it has given every executor a token, even without requiring tokens.
     if _is_turned_on(before, after, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange(
             "agent-authentication", "executors will need a token, and the running ones have none", ACCEPT_LATER_ADVICE
@@ -229,7 +243,7 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
 def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield one refusal if tasks are running and the masters would begin to require credentials from frameworks.
 
-    A framework without a credential could then not reconnect.
+    A framework without a credential could then not reconnect, and would lose its tasks.
     """
     tasks = [task for host_facts in facts.values() for task in host_facts.mesos.tasks]
     for host in cluster.with_role(Role.MASTER):
@@ -259,7 +273,7 @@ def _check_framework_authentication(cluster: Cluster, facts: Mapping[str, Facts]
 def _can_secure_step_by_step(cluster: Cluster) -> bool:
     """Return whether `mesosctl secure` could make the change without losing tasks.
 
-    It cannot with Apache Mesos, whose executors do not adapt to a new way of reaching their agent.
+    That command does not work with Apache Mesos, whose running executors cannot switch to TLS or to tokens.
     """
     return bool(cluster.secure) and cluster.can(Capability.SECURE_WHILE_RUNNING)
 
@@ -269,7 +283,7 @@ def _is_turned_on(before: Mapping[str, str], after: Mapping[str, str], flag: str
 
 
 def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) -> Iterator[AgentChange]:
-    """Yield one change that lists the new settings with which the agent and its containers would lose each other."""
+    """Yield a change if new flags would cut the agent off from its running containers. The change lists those flags."""
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
     # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is

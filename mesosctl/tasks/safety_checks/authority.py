@@ -1,13 +1,15 @@
-"""Safety checks that compare the certificate authority (CA) that the hosts trust with the one on this machine.
+"""Safety checks that compare the certificate authority (CA) on this machine with the CA that the hosts trust.
 
-Several machines may manage a secured cluster. Each has a *vault* with the CA and the cluster's passwords, which may be
-out of date or lack the CA's private key (`vault.signer` is then None). These checks keep such a machine from installing
-the wrong secrets. They yield `Problem`s, which stop the run unless they are warnings. `OBTAIN` and `OBTAIN_KEY` are
-advice on how to get the secrets or the key from another machine.
+"This machine" is the machine that runs mesosctl. Several machines may manage one secured cluster. Each has a *vault*
+with the CA and the cluster's passwords. A vault may be out of date, or may lack the CA's private key (`vault.signer` is
+then None). The checks keep such a machine from installing the wrong secrets.
 
-A *rotation* replaces the CA and the passwords in steps. Meanwhile the vault has two *generations* of them, and the
-hosts trust both CAs. The first CA in a host's or a vault's list is the one in use. `vault.retired` has the fingerprints
-of the CAs that rotations have replaced.
+The checks yield `Problem`s, which stop the run unless they are warnings. `OBTAIN` and `OBTAIN_KEY` are advice on how to
+get the secrets or the key from another machine.
+
+A *rotation* replaces the CA and the passwords in three steps: the hosts first trust the new CA too, then use it, and
+finally drop the old CA. Meanwhile the vault has two *generations* of secrets. In every list of CAs or generations, the
+first item is in use. `vault.retired` has the fingerprints of the CAs that rotations have replaced.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ Trusted = Mapping[str, Sequence[Authority]]
 
 
 def find_refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
-    """Refuse a run if this machine is out of date, or else if some hosts use a CA that this machine does not know."""
+    """Refuse a run if this machine is out of date. If it is current, refuse the hosts that use a CA unknown to it."""
     if refusal := check_machine_is_current(cluster, trusted):
         yield refusal
     elif vault := cluster.vault:
@@ -60,9 +62,10 @@ def find_refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
 
 
 def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """Return the hosts that still use a CA which a rotation has replaced, as after a return to a snapshot.
+    """Return the hosts that still use a CA which a rotation has replaced, for example after a restore from a snapshot.
 
-    The result is empty if no server uses a current CA. Then it is this machine that differs from the cluster.
+    The result is empty if no server uses a current CA. In that case the hosts are not behind: this machine's vault does
+    not match the cluster.
     """
     retired = cluster.vault.retired if cluster.vault else ()
     in_use = {name: host.identity.authorities[0] for name, host in facts.items() if host.identity.authorities}
@@ -84,8 +87,8 @@ def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | No
     if cluster.vault:
         return _check_vault_is_current(cluster, cluster.vault, own_cas, secured)
 
-    # The inventory does not have `secure: true`. That is fine if its own `mesos.tls.ca` has all CAs that the hosts
-    # trust.
+    # There is no vault, so the inventory does not have `secure: true`, although hosts use TLS. That is fine if the
+    # operator supplies the certificates, and `mesos.tls.ca` has all CAs that the hosts trust.
     if all(own_cas.issuperset(host_cas) for host_cas in secured.values()):
         return None
     if cluster.mesos.tls:
@@ -106,11 +109,14 @@ def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | No
 def _check_vault_is_current(
     cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: Trusted
 ) -> Problem | None:
-    """Return a refusal if this machine's vault is missing, outdated or another cluster's, or else None.
+    """Return a refusal if this machine's vault is missing, is outdated, or belongs to another cluster. Else return
+    None.
 
-    The servers decide which CA is the cluster's. Other hosts decide only if no server trusts any CA. The vault is
-    current under two conditions: a deciding host trusts one of the vault's CAs, and no host that trusts one of them is
-    further along in a rotation than the vault.
+    The cluster's CAs are the CAs that its servers trust. Only if no server trusts any CA are the other hosts used
+    instead.
+
+    The vault is current if two conditions hold. It must share a CA with the cluster. And no host that shares a CA with
+    the vault may be further along in a rotation than the vault.
     """
     server_cas = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
     deciding = server_cas or list(trusted.values())
@@ -119,7 +125,8 @@ def _check_vault_is_current(
     related = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
 
     if any(_is_current(vault, host_cas) for host_cas in deciding):
-        # Ignore a host that was restored to the middle of a finished rotation. It is behind this machine, not ahead.
+        # A host may have been restored from a snapshot that was taken during an earlier rotation. It still trusts a
+        # retired CA, so it is behind this machine and not ahead. Ignore such a host.
         related = [host_cas for host_cas in related if not any(ca.fingerprint in vault.retired for ca in host_cas)]
     if is_known and all(_is_current(vault, host_cas) for host_cas in related):
         return None
@@ -146,7 +153,7 @@ def _check_vault_is_current(
 def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
     """Refuse to generate secrets if this machine has none and has reached no server.
 
-    The cluster may already have secrets, which only a server could tell.
+    Only a server could tell whether the cluster already has secrets.
     """
     servers = [host.name for host in identity.servers(cluster)]
     would_generate_secrets = cluster.vault and servers and not has_secrets(cluster)
@@ -179,16 +186,17 @@ def warn_of_postponed_work(cluster: Cluster, hosts: Collection[str]) -> Iterator
 
 
 def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
-    """Return those of `hosts` that lack a certificate which is valid for at least `margin` from now.
+    """Return the names among `hosts` whose certificate is missing, or expires within `margin` from now.
 
-    The result is empty if this machine has the CA's key, and so can issue new ones.
+    The result is empty if this machine has the CA's key, because it can then issue new certificates.
     """
     vault = cluster.vault
     until = datetime.now(UTC) + margin
     if not vault or vault.signer:
         return ()
 
-    # Each need is one certificate that a host should have. `is_installed` excludes those that never go onto the host.
+    # Only certificates that are installed on a host count here. `vault.hosts` has the existing certificates, by the
+    # name of their holder.
     needs = (need for need in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if need.is_installed)
     unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
     return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
@@ -197,7 +205,7 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
 def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
     """Yield a refusal if a rotation is in progress and this machine lacks the key of the new CA.
 
-    Any machine can begin a rotation, but only one with that key can continue it.
+    Any machine can begin a rotation, but only a machine with the new CA's key can continue it.
     """
     vault = cluster.vault
     if vault and len(vault.generations) > 1 and not vault.newest.authority.key:
@@ -208,15 +216,16 @@ def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
 def has_secrets(cluster: Cluster) -> bool:
     """Return whether this machine has stored secrets.
 
-    If it has none, `cluster.vault` was only just generated, when the inventory was read.
+    `cluster.vault` does not tell. On a machine without stored secrets, a fresh vault is generated when the inventory is
+    read.
     """
     return ClusterState(cluster.state_dir).secrets.exists()
 
 
 def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
-    """Return whether the vault is current for a host that trusts these CAs.
+    """Return whether the vault is up to date, compared with a host that trusts these CAs.
 
-    That is so if both are at the same step of a rotation, or if the host is just one step behind.
+    The vault is up to date if the host is at the same step of a rotation, or just one step behind.
     """
     ours, theirs = set(vault.authorities), set(trusted)
     if vault.authorities[0] not in theirs:

@@ -1,7 +1,7 @@
 """The types with which safety checks are declared. The table of all checks is in this package's `__init__.py`.
 
-A safety check examines a planned run before any host is changed, and yields a `Problem` for each reason to refuse it.
-Its input is a `SurveyedRun`, or *survey*. *Facts* are what a host has reported about itself over SSH. A run applies
+A safety check examines a planned run before any host is changed, and yields a `Problem` for each reason to refuse the
+run. The check's input is a `SurveyedRun`. *Facts* are what a host has reported about itself over SSH. A run applies
 *stages*, such as `packages`, and each stage sets up some *components*, such as Docker.
 """
 
@@ -20,17 +20,17 @@ from mesosctl.tasks import Effect
 
 @frozen(kw_only=True)
 class SurveyedRun:
-    """What is known before a run. Facts are by host name, and hosts that do not answer have none."""
+    """What is known before a run. Facts are stored by host name, and a host that has not answered has no facts."""
 
     cluster: Cluster
     hosts: Sequence[Host]
     """The hosts that the run writes to."""
     facts: Mapping[str, Facts]
-    """The facts of `hosts`, including the optional extras that the checks need."""
+    """The facts of `hosts`, including the optional facts that the checks have asked for with `SafetyCheck.needs`."""
     servers: Mapping[str, Facts] | None = None
     """The facts of the servers (ZooKeeper, masters, Marathon) that are not in `hosts`. None if they were not asked."""
     changes_members: bool = False
-    """Whether the run changes ZooKeeper's members one at a time. If so, the checks judge only the first change."""
+    """Whether the run adds or removes ZooKeeper servers one at a time. If so, the checks judge only the first step."""
 
     @property
     def all_facts(self) -> Mapping[str, Facts]:
@@ -38,9 +38,10 @@ class SurveyedRun:
 
     @property
     def ensembles(self) -> Mapping[str, Facts]:
-        """The facts of `hosts`, and of the rest of each ensemble (ZooKeeper or the masters) that one of them is in.
+        """The facts of `hosts`, plus the facts of their peers among the ZooKeeper servers and the masters.
 
-        The rest of the ensemble matters, because a server among `hosts` may take over its data.
+        For example, if `hosts` has one ZooKeeper server, the facts of all ZooKeeper servers are included. The peers
+        matter because the server in `hosts` may get its data from them.
         """
         roles = {role for role in (Role.ZOOKEEPER, Role.MASTER) if any(host.has(role) for host in self.hosts)}
         others = {name: facts for name, facts in (self.servers or {}).items() if self.cluster.host(name).roles & roles}
@@ -48,14 +49,17 @@ class SurveyedRun:
 
 
 Finder = Callable[[SurveyedRun], Iterable[Problem]]
+"""A function that finds the refusals for a run."""
 Rule = Callable[[Cluster, Mapping[str, Facts]], Iterable[Problem]]
+"""A simpler form of a `Finder`, which needs only the cluster and the facts by host name."""
 
 
 @frozen()
 class SafetyCheck:
-    """A check that every run must pass if it has the `effect` on one of the components in `protects`.
+    """A check that protects some components.
 
-    `find` yields the refusals. `needs` lists the optional facts that must be gathered for it.
+    A run must pass the check if it does `effect` (such as installing or removing) to one of the components in
+    `protects`. `find` yields the refusals. `needs` lists the optional facts that must be gathered for the check.
     """
 
     name: str

@@ -1,11 +1,11 @@
 """Lists what a run would claim on a host: the units, configuration files, directories and ports of its services.
 
-The safety check `ownership` uses these claims to refuse a host on which one of them belongs to another program.
+The safety check `ownership` refuses a host if any of these things already belongs to another program.
 
-The claims are derived from the run's resources (the desired state of the host), so a new component needs no code here.
-A service is mesosctl's if the run writes its unit, and a file is that service's configuration if changing it restarts
-the service. Files that are shared by design, such as /etc/hosts or Docker's settings, restart none of these services,
-and so are not claimed.
+The claims are derived from the run's resources, which describe the desired state of the host. So adding a service to
+mesosctl needs no change here. A service counts as mesosctl's if the run writes its unit. A file counts as that
+service's configuration if a change of the file restarts the service. Files that are shared by design, such as
+/etc/hosts or Docker's settings, restart none of these services, and so are not claimed.
 """
 
 from __future__ import annotations
@@ -37,9 +37,15 @@ class Claims:
     units: Mapping[str, str]
     """The path of each service's unit or init script."""
     files: tuple[File, ...]
-    """The unit and configuration files. Each file's `notify` (the services it restarts) has only mesosctl's own."""
+    """The unit files and configuration files.
+
+    A file's `notify` lists the services that restart when the file changes. Here it lists only the services in `units`.
+    """
     directories: tuple[Directory, ...]
-    """One directory for each path. If several services write there, it has the name patterns (`entries`) of all."""
+    """The directories in which the services keep their data or logs, with each path listed once.
+
+    A directory's `entries` are patterns for the names that the services create there.
+    """
     ports: tuple[Port, ...]
 
 
@@ -64,7 +70,7 @@ def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Clai
             first = directories.get(resource.path, resource)
             directories[resource.path] = replace(first, entries=tuple(dict.fromkeys(first.entries + resource.entries)))
 
-    # For each file, those of our services that restart when it changes.
+    # For each file, the services of mesosctl that restart when the file changes.
     readers = {path: tuple(name for name in file.notify if name in units) for path, file in files.items()}
     return Claims(
         units=units,
@@ -75,5 +81,8 @@ def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Clai
 
 
 def unit_paths(service: str) -> tuple[str, ...]:
-    """Return all paths at which a service with this name can be defined. mesosctl's unit would hide the others."""
+    """Return all paths at which a service with this name can be defined.
+
+    They all matter, because mesosctl's unit would override another program's unit of the same name at any of them.
+    """
     return (*(f"{folder}/{service}.service" for folder in UNIT_FOLDERS), f"/etc/init.d/{service}")

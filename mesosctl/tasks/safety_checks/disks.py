@@ -1,7 +1,8 @@
 """Refuses an agent's data disks if they are not as the inventory declares, or hold somebody else's files.
 
-Mesos has two types of data disks. A PATH disk is an ordinary directory, whose content the safety check `ownership`
-examines. A MOUNT disk cannot be shared: a task gets the whole file system, and all of it is deleted with the volume.
+Mesos has two types of data disks. A PATH disk is an ordinary directory. Its content is left to another safety check,
+`ownership`. A MOUNT disk cannot be shared: a task gets the whole file system as its volume, and everything on it is
+deleted with that volume.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Refuses to switch a running cluster between Apache Mesos and the bundled runtime.
 
-The bundled runtime is mesosctl's own implementation of Mesos and Marathon. It has the same APIs as Apache's, but
-neither can read the other's registry, agent checkpoints or Marathon state. Changing to another release of the same
-runtime is an upgrade, and is not refused here.
+A *runtime* is an implementation of Mesos and Marathon. There are two: Apache's, and the "bundled" runtime, which is
+mesosctl's own. They have the same APIs, but cannot read each other's registry, agent checkpoints or Marathon state.
+Changing to another release of the same runtime is an upgrade, and is not refused here.
 """
 
 from __future__ import annotations
@@ -21,8 +21,9 @@ from mesosctl.tasks.safety_checks import runtime
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield a refusal if the inventory would change the runtime of a master, agent or Marathon that has already run.
 
-    Hosts whose Mesos would change in the same way share one refusal. The refusals of `clusterd`, for the packages of
-    that fork of Mesos, are included. `facts` is what each host has reported, by host name.
+    Hosts with the same change of runtime share one refusal. `facts` is what each host has reported, by host name.
+
+    This also refuses Clusterd, a fork of Apache Mesos, on a system for which Clusterd has no packages.
     """
     # Host names by (present runtime, declared runtime).
     changed: dict[tuple[str, str], list[str]] = {}

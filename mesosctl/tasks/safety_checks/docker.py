@@ -19,8 +19,8 @@ from mesosctl.tasks.docker import repository as docker_repository
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Yield the refusals for all agents. `facts` is what each host has reported, by host name.
 
-    They cover the settings for registries, installed software that cannot serve as an engine, and a package source that
-    does not work on the host's system.
+    Three things are checked: the settings for registry mirrors, whether installed software prevents a usable engine,
+    and whether the package source works on the host's system.
     """
     for host in cluster.with_role(Role.AGENT):
         host_facts = facts.get(host.name)
@@ -38,7 +38,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "mesos.agent.containerizers",
             )
 
-        # The host may already have Docker's repository in an apt source of its own. `component` is the channel there.
+        # The host may already have an apt source for Docker's repository. mesosctl then uses that source, so it must
+        # have the inventory's channel, such as `stable`. apt calls a channel a `component`.
         apt_sources = docker_repository.find_existing_sources(cluster, host_facts)
         if (
             source == "docker"

@@ -1,7 +1,10 @@
 """Refuses a change of the inventory's `defaults` that is probably unintended, or that a rollback could not undo.
 
-The key `defaults` selects an *edition*, a numbered set of default values for the other keys. The cluster remembers its
-edition. Going back to an older one usually means that the inventory is an outdated checkout.
+The key `defaults` selects an *edition*, a numbered set of default values for the other keys. The cluster's servers
+remember its edition. An inventory with an older edition is usually an outdated checkout.
+
+A newer edition changes the hosts' configuration, and `mesosctl rollback` cannot undo that. So the edition must not be
+raised while an upgrade can still be rolled back.
 """
 
 from __future__ import annotations
@@ -15,9 +18,9 @@ from mesosctl.tasks.record import edition
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse an older edition than the cluster has, and a newer one while the last upgrade can still be rolled back."""
+    """Refuse to lower the cluster's edition, and refuse to raise it while the last upgrade can still be rolled back."""
     recorded = edition.read_recorded(cluster, facts)
-    # A host is blank if it has never been part of a cluster. A cluster of blank hosts may have any edition.
+    # If no host has ever been part of a cluster, there is no earlier edition to protect.
     if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
         yield _refuse_older_edition(cluster, recorded)
 
@@ -32,9 +35,9 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def check_before_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """Return a refusal if the inventory raises the edition. The caller has found that the hosts also need an upgrade.
+    """Return a refusal if the inventory raises the edition. Call this only if the hosts also need an upgrade.
 
-    The upgrade would keep the present version for a rollback, and that rollback could not undo the new edition.
+    The upgrade would promise a rollback to the present version, but that rollback could not undo the new edition.
     """
     if not edition.is_raised(cluster, facts):
         return []
@@ -44,10 +47,10 @@ def check_before_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[P
 
 
 def _refuse_older_edition(cluster: Cluster, recorded: int) -> Problem:
-    """Return the refusal for an inventory whose edition is older than the cluster's, `recorded`."""
+    """Return the refusal for an inventory whose edition is older than `recorded`, the cluster's edition."""
     has_edition = f"the cluster has edition {recorded} of the defaults"
-    # Such an inventory takes the edition from the cluster. It ends up with an older one only if this mesosctl is too
-    # old.
+    # An inventory that omits `defaults` normally takes the edition from the cluster. It gets an older edition only if
+    # this version of mesosctl does not know the cluster's edition.
     if cluster.origins.omits_edition:
         return Problem("edition-older", (), f"{has_edition}, which this mesosctl does not know", "use a later mesosctl")
 

@@ -1,17 +1,19 @@
-"""The safety check that all hosts of an inventory belong to the cluster that it describes.
+"""The safety check that all hosts of an inventory belong to the cluster that the inventory describes.
 
-It runs before anything is planned, and returns *refusals*: problems that stop the command. It also refuses a control
-machine (where mesosctl runs) whose secrets are out of date or belong to another cluster. A *server* is here a host that
-runs ZooKeeper or a master.
+The check runs before anything is planned, and returns *refusals*: problems that stop the command. It also refuses to go
+on if the secrets on the machine that runs mesosctl are out of date, or belong to another cluster.
 
-A cluster is identified by the id in its *record*, which its servers store, and not by its name. Hosts that an earlier
-release set up have no id. But every host is configured with the addresses of its ZooKeeper servers and masters, so
-hosts that share such a server are taken to be one cluster. That also works in the middle of a change, because servers
-are changed one at a time. A host that is configured with no server is either new, or is left to the checks for software
-that others installed.
+A cluster is identified by an id, and not by its name. The id is in the cluster's *record*, which the *servers* (the
+hosts with ZooKeeper or a master) store. Every host also has a small *identity file*, with the cluster's name, id and
+servers, and the host's own addresses. In the facts that a host reports, `record.copy` is its copy of the record, and
+`identity.record` is its identity file.
 
-In the *facts* that a host reports, `record.copy` is a server's copy of the cluster's record. `identity.record` is a
-smaller file that every host has, with the cluster's name, id and servers, and the host's own addresses.
+Hosts that an earlier release of mesosctl set up have no id. But every host is configured with the addresses of its
+servers, so hosts that share a server are taken to be one cluster. This also works while servers are being replaced,
+because they are replaced one at a time.
+
+A host that is configured with no server passes this check. Either it is new, or someone else has installed software on
+it, which other safety checks detect.
 """
 
 from __future__ import annotations
@@ -50,12 +52,14 @@ class _Group:
 def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], accepted: Accepted | None = None, *, may_shrink: bool = True
 ) -> list[Problem]:
-    """Run the identity checks in order, and return the refusals of the first one that has any.
+    """Run the identity checks in order, and return the refusals of the first check that fails.
 
     Later checks are not reported, because their advice about the name or the secrets would be wrong for a host of
-    another cluster. Refusals that the operator has `accepted` do not count. `facts` has the hosts that were reached.
+    another cluster. Refusals that the operator has `accepted` with `--accept` do not count. `facts` has the hosts that
+    were reached.
 
-    `may_shrink` allows an inventory that has been reduced to a single server. It is for runs that apply the inventory.
+    `may_shrink` allows an inventory that lists only one server of a larger cluster. Runs that apply the inventory need
+    this, so that the operator can reduce a cluster to a single host.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
     names = _map_addresses_to_names(cluster, facts)
@@ -64,10 +68,12 @@ def find_refusals(
     members = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
 
     accepted = accepted or Accepted()
-    # `--accept zookeeper-login` has always been the way to turn off a cluster's security, and must keep working.
+    # Operators have always turned off a cluster's security with `--accept zookeeper-login`. For that to keep working,
+    # it must also waive the refusal of an unsecured inventory for a secured cluster.
     if "zookeeper-login" in accepted.ids:
         accepted = accepted.with_waived(authority.CLUSTER_SECURED)
-    # Likewise, `--accept agent-identity` has always been the way to install a clone of an agent.
+    # Likewise, `--accept agent-identity` allows installing a clone of an agent. So it must also waive the refusal of a
+    # machine that was installed as another member.
     if "agent-identity" in accepted.ids:
         accepted = accepted.with_waived(OTHER_MEMBER)
 
@@ -88,7 +94,7 @@ def find_refusals(
 
 
 def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
-    """Return the inventory's name of a host for each address or alias by which other hosts may know it."""
+    """Return a mapping from each address or alias by which a host may be known to the host's name in the inventory."""
     names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
     return names | {alias: host.name for host in cluster.hosts for alias in host.aliases}
 
@@ -96,8 +102,8 @@ def _map_addresses_to_names(cluster: Cluster, facts: Mapping[str, Facts]) -> dic
 def _list_configured_servers(facts: Facts) -> set[str]:
     """Return the addresses of the servers that a host works with.
 
-    They come from the host's identity file and from its services' configuration, because an earlier release of mesosctl
-    changes the configuration without updating that file.
+    The addresses come from both the host's identity file and its services' configuration. The file alone may be out of
+    date, because an earlier release of mesosctl changes the configuration without updating the file.
     """
     mesos, record = facts.mesos, facts.identity.record
     addresses = set(record.servers if record else ())
@@ -133,8 +139,8 @@ def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Ma
     listed_groups = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
     own_group = max(listed_groups, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
 
-    # A host that was down while all servers were replaced knows none of the current ones. It is not foreign if it has
-    # their cluster id.
+    # A host that was down while all servers were replaced knows none of the current servers. Such a host is not foreign
+    # if it has the same cluster id as the current servers.
     recorded_ids = {copy.id for copy in recall.list_server_records(cluster, facts)}
     others = (group for group in groups if group is not own_group)
     return [group for group in others if not all(_get_cluster_id(facts[name]) in recorded_ids for name in group.hosts)]
@@ -143,7 +149,8 @@ def _find_foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Ma
 def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
     """Return the addresses that hosts may share without being one cluster.
 
-    These are the inventory's `lost_hosts`, and external servers that it sets with the flags `master` or `zk`.
+    These are the addresses of hosts that were replaced while down (`lost_hosts`), and of servers outside the cluster
+    that the inventory sets with the flags `master` or `zk`.
     """
     addresses = set(cluster.lost_hosts)
     for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
@@ -152,7 +159,9 @@ def _list_unrelated_addresses(cluster: Cluster) -> set[str]:
 
 
 def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
-    """Add a host to the group that shares one of its servers, or to a new one. Several matching groups are merged."""
+    """Add a host to the group that shares one of its servers, or else to a new group. Several matching groups are
+    merged.
+    """
     related = [group for group in groups if group.servers & servers]
     if not related:
         groups.append(_Group(servers, [host]))
@@ -183,9 +192,10 @@ def _get_cluster_id(facts: Facts) -> str:
 
 
 def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse hosts whose cluster id is not that of this cluster.
+    """Refuse hosts whose cluster id differs from this cluster's id.
 
-    Comparing addresses does not find them all, because two clusters may have had servers at the same addresses.
+    Grouping the hosts by their servers can miss such hosts, because two clusters may have had servers at the same
+    addresses.
     """
     own_id = cluster.record.id if cluster.record else ""
     if not own_id:
@@ -203,8 +213,10 @@ def _check_common_members(
 ) -> Iterator[Problem]:
     """Refuse a server if the inventory has none of the other hosts that the server works with.
 
-    Grouping by servers misses this case, because a server's configuration always lists the server itself. With
-    `may_shrink`, an inventory of a single host is allowed.
+    Such a server probably belongs to another cluster. `_find_foreign_groups` misses it, because a server's
+    configuration lists the server itself, so its group does have a server from the inventory.
+
+    With `may_shrink`, an inventory of a single host is allowed.
     """
     if may_shrink and len(cluster.hosts) == 1:
         return
@@ -227,7 +239,8 @@ def _check_swapped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
     That happens if forwarded ports, SSH aliases or DNS records are swapped.
     """
     record = cluster.record or next(iter(recall.list_server_records(cluster, facts)), None)
-    # A member's entry is the address or name by which the inventory lists it.
+    # A member's entry is the address or name by which the inventory lists it. A host's identity file stores the entry
+    # under which the host was installed.
     entries = {member.name: member.address for member in record.members} if record else {}
     names = {entry: name for name, entry in entries.items()}
 

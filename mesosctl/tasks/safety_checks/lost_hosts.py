@@ -1,10 +1,11 @@
-"""The safety check that an outdated inventory does not unblock a lost host.
+"""Refuses an outdated inventory that would accidentally unblock a lost host.
 
-A *lost host* was replaced while it was down. The other hosts block its address, which the inventory lists in
-`lost_hosts`, so that it cannot rejoin. Deleting an address there is the documented way to lift its block, so that alone
-is allowed. The run is refused only if the inventory also reverts a change of the cluster's members, as an old checkout
-does. Such a checkout usually still lists the lost host. It does not matter on which machine the reverted change was
-made.
+A *lost host* was replaced while it was down. The inventory lists its address in `lost_hosts`, and the other hosts block
+that address, so that the lost host cannot rejoin.
+
+The operator lifts the block by deleting the address from `lost_hosts`. But an old checkout of the inventory lacks the
+address too. So the run is refused if there is also a sign that the inventory is old: it would undo a change of the
+cluster's members, or it still lists the lost host as a host.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ LOST_HOSTS = "lost-hosts"
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal if the inventory would unblock an address that some host blocks, and looks outdated."""
+    """Yield a refusal if the inventory looks outdated, and would unblock an address that some host now blocks."""
     blocked = {address for host_facts in facts.values() for address in host_facts.record.lost_hosts}
     lifted = sorted(blocked - set(cluster.lost_hosts))
     if not lifted or not (evidence := _explain_why_outdated(cluster, facts, lifted)):
@@ -34,12 +35,14 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _explain_why_outdated(cluster: Cluster, facts: Mapping[str, Facts], lifted: list[str]) -> str:
     """Return a phrase that says why the inventory looks older than the cluster, or "" if it does not."""
     record = cluster.record
-    # The record has the history of the cluster's members. `machine=""` counts the changes of all machines.
+    # The record has the history of the cluster's members. With `machine=""`, undoing any change counts, even a change
+    # that was made from the machine that runs mesosctl now.
     if record and (change := next(members.find_undone_changes(cluster, record, facts, machine=""), None)):
         return f"{change}, and it would undo that"
 
-    # The inventory lists a host at an unblocked address. That is no evidence if the host has since rejoined the
-    # cluster, and so is a recorded member. Another host may merely have missed the unblocking, because it was down.
+    # An inventory that lists a host at a blocked address is probably from before the host was lost. The exception is a
+    # host that has since rejoined, and so is a recorded member (`entry` is how the inventory lists it). Its address may
+    # still be blocked on some other host, which was down when the block was lifted.
     recorded = record.roles if record else {}
     relisted = [host.name for host in cluster.hosts if host.ip in lifted and host.entry not in recorded]
     return f"it still lists {', '.join(relisted)}" if relisted else ""

@@ -1,11 +1,14 @@
 """Safety checks that each host of the inventory is exactly one machine, under the name that the cluster knows.
 
-They refuse one machine that is listed as two hosts, a clone that is listed in place of its running original, and a
-member that would be renamed by accident. A host's *entry* is the address by which the inventory lists it. The cluster's
-record remembers the entry of each member, in `Member.address`.
+They refuse three mistakes:
 
-A host stores which member it was installed as, but so does its clone. Only the id of the running machine
-(`NetworkFacts.machine`) tells them apart, so the machine at the member's recorded entry is queried too.
+- One machine is listed as two hosts.
+- A clone of a machine is listed in place of the original, although the original is still running.
+- A host would be renamed by accident.
+
+The cluster's servers keep a *record*, which lists the hosts that belong to the cluster, called *members*. A member is
+matched with a host of the inventory by its *entry*: the address or name that the inventory gives for the host. That is
+`host.entry` for a host, and `member.address` for a member. `facts` is what each host has reported, by host name.
 
 An inventory has either a list of hosts for each role (`origins.has_lists`), or one mapping `hosts`. The advice differs
 between the two forms.
@@ -33,7 +36,7 @@ def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
     """Yield a refusal for each host that is the same machine as another host of the inventory.
 
     Applying the roles of either host would remove the services of the other. The advice is to keep the host that is
-    already a member.
+    already a member, so members are sorted first.
     """
     recorded = cluster.record.roles if cluster.record else {}
     members_first = sorted(cluster.hosts, key=lambda host: host.entry not in recorded)
@@ -55,12 +58,15 @@ def check_changed_entries(
 ) -> list[Problem]:
     """Return the refusals for members that the inventory now lists under another entry.
 
-    The new entry may lead to a clone while the original still runs, or may rename the member by accident. If there are
-    clones, only they are reported. `former_facts` has the facts of the machines that still answer at the members'
-    recorded entries, by entry.
+    The new entry may lead to a clone while the original still runs, or it may rename the member by accident. If there
+    are clones, renames are not reported.
+
+    `former_facts` has the facts of the machines that still answer at the members' old entries, by old entry.
     """
     clones: list[Problem] = []
     lines_by_host: dict[str, str] = {}
+    # `find_successors` pairs each member whose entry has left the inventory with the host that now claims to be that
+    # member.
     for member, host in members.find_successors(cluster, facts):
         if host.name in facts and _is_clone(facts[host.name], former_facts.get(member.address)):
             clones.append(_make_clone_refusal(member, host))
@@ -72,31 +78,40 @@ def check_changed_entries(
 
 
 def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
-    """Return the text for the inventory that calls a host `name`, and still reaches it in the same way."""
+    """Return the inventory line that lists `host` under `name`, with its present address and SSH settings."""
     if not cluster.origins.has_lists:
         return f"{name}: {{address: {host.entry}, …}}"
 
     # Leave out the user and the port if they are the defaults.
     user = None if host.ssh.user == Ssh().user else host.ssh.user
     port = None if host.ssh.port == Ssh().port else host.ssh.port
+    # A `HostEntry` is a parsed line of a list of hosts, with a name, a user, an address and a port. `ssh.address` is
+    # set only if SSH must use another address than the entry.
     entry = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
     return host_entry.format_entry(entry._replace(name=name, user=user))
 
 
 def _is_clone(facts: Facts, original: Facts | None) -> bool:
-    """Whether two different running machines are both installed as members of the same cluster."""
+    """Return whether the machine with `facts` is a clone of the still running machine with the facts `original`.
+
+    mesosctl stores an identity file (`identity.record`) on each machine, but a clone has a copy of that file. Only the
+    id of the running machine (`network.machine`) tells the two apart.
+    """
     if not (original and original.identity.record and facts.identity.record):
-        # The recorded entry may lead to an unrelated machine by now.
+        # The member's old entry may no longer answer, or may lead to an unrelated machine by now.
         return False
     is_same_cluster = original.identity.record.id == facts.identity.record.id
     return is_same_cluster and original.network.machine != facts.network.machine
 
 
 def _is_accidental_rename(cluster: Cluster, member: Member, host: Host) -> bool:
-    """Whether a new entry would rename a member of a secured cluster, and so change its certificate and credentials.
+    """Return whether a new entry would rename a member of a secured cluster.
+
+    Only a secured cluster has a `vault` of secrets. There a member's certificate and credentials belong to its name, so
+    a rename would replace them.
 
     A host that is named after its IP address is exempt, because its name must change with the address. `agents.py`
-    checks what such a rename does to its agent.
+    checks what such a rename does to the host's agent.
     """
     is_named_after_address = all(map(is_address, (member.name, host.name))) and host.name == host.address
     return bool(cluster.vault) and member.name != host.name and not is_named_after_address
@@ -113,7 +128,11 @@ def _make_clone_refusal(member: Member, host: Host) -> Problem:
 
 
 def _make_rename_refusal(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
-    """Return one refusal for all renamed hosts. `lines` has, for each host, the text that would keep its old name."""
+    """Return one refusal for all renamed hosts.
+
+    `lines` has, for each host, the inventory line that would keep its old name. The advice is to use those lines now.
+    The operator can still rename the host in a later run, once the new entry is recorded.
+    """
     where = "in the lists" if cluster.origins.has_lists else "below `hosts`"
     return Problem(
         HOST_RENAMED,

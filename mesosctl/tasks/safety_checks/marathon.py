@@ -1,8 +1,8 @@
 """Safety checks that refuse changes to Marathon which would make it lose its apps.
 
-They run before any host is changed, and compare the inventory with `facts`, which is what each reachable host has
-reported, by host name. Each yields *refusals*: problems that stop the command unless the operator overrides them with
-`--accept`.
+The checks run before any host is changed. They compare the inventory with `facts`, which is what each reachable host
+has reported, by host name. They yield *refusals*: problems that stop the command unless the operator overrides them
+with `--accept`.
 """
 
 from __future__ import annotations
@@ -64,7 +64,9 @@ def _check_state_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Itera
 
 
 def _explain_state_move(runtime: str) -> str:
-    """Return the sentence on how to move the state with a backup. It is "" unless the Marathon is mesosctl's own."""
+    """Return advice on moving the state with a backup, or "" unless this is mesosctl's own implementation of
+    Marathon.
+    """
     if runtime != tarball.BUNDLED:
         return ""
     return (
@@ -76,9 +78,9 @@ def _explain_state_move(runtime: str) -> str:
 def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change the principal with which Marathon has registered at the master.
 
-    A master rejects a known framework that returns with another principal. The change is allowed with Apache Mesos if
-    the run includes all hosts, because its masters then forget the framework. With mesosctl's own masters, it is
-    allowed if the cluster is secured and Marathon had no principal so far.
+    A master rejects a known framework that returns with another principal. There are two exceptions. Apache's masters
+    forget their frameworks when all of them restart, so the change is allowed if the run includes all hosts. mesosctl's
+    own masters let Marathon get its first principal, in a secured cluster.
     """
     has_apache_master = any(
         host_facts.mesos.master and host_facts.mesos.master.runtime == tarball.APACHE for host_facts in facts.values()
@@ -101,7 +103,7 @@ def _check_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[P
 
 
 def _explain_keeping_principal(name: str) -> str:
-    """Return how the inventory keeps the principal `name`, which is "" for no principal."""
+    """Return advice on how to keep the principal `name` in the inventory. `name` is "" if Marathon has no principal."""
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
     return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
@@ -139,7 +141,9 @@ def _check_mesos_role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
 
 
 def _check_last_marathon_removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse an inventory without any Marathon if one has run, because its tasks would keep running unmanaged."""
+    """Refuse an inventory without any Marathon if a Marathon has run, because its tasks would keep running
+    unmanaged.
+    """
     started = _find_started_marathons(facts)
     if started and not cluster.with_role(Role.MARATHON):
         yield Problem(

@@ -1,12 +1,12 @@
 """Safety checks that compare the inventory's hosts with the members in the cluster's record.
 
-The *record* is what the servers remember about their cluster, including who changed its members. These checks refuse an
-inventory that drops a member which still runs services or tasks, reverts a colleague's change, or adds a server that
-cannot be reached.
+The *record* is what the servers remember about their cluster: which hosts are its members, and who has changed that.
+The checks refuse an inventory in three cases. It drops a member that still runs services or tasks, or it reverts a
+colleague's change, or it adds a server that cannot be reached.
 
-A host's *entry* is the address or name by which the inventory lists it. The record stores it as a member's `address`.
-Copies of the record have *diverged* if each has a change that the other lacks. `facts` is what each host has reported,
-by host name; its `enabled` lists the services that mesosctl has enabled.
+A host's *entry* is the address or name by which the inventory lists it. The record stores the entry as a member's
+`address`. `facts` is what each host has reported, by host name. A host's `facts.enabled` lists the services that
+mesosctl has enabled there.
 """
 
 from __future__ import annotations
@@ -34,21 +34,25 @@ RECORD_DIVERGED = "record-diverged"
 def find_refusals(
     cluster: Cluster, facts: Mapping[str, Facts], unlisted_facts: Mapping[str, Facts], leaving: Collection[str] = ()
 ) -> Iterator[Problem]:
-    """Yield refusals for diverged records, for members that the inventory drops, and for changes that it would undo.
+    """Yield refusals for conflicting copies of the record, for dropped members, and for changes that would be undone.
 
-    A dropped member is refused only if it may still be in use, or if dropping it reverts someone else's change.
-    `unlisted_facts` has the facts of those dropped members that answered. `leaving` has the names of the members that
-    the current command is removing properly.
+    A member is dropped if the inventory no longer lists it. That is refused only if the member may still be in use, or
+    if dropping it reverts someone else's change.
+
+    `unlisted_facts` has the facts of the dropped members that have answered. `leaving` names the members that the
+    current command removes on purpose, as `mesosctl remove` does.
     """
     if not cluster.record or not any(host.identity.record or host.enabled for host in facts.values()):
         # Nothing is installed yet, or everything has been removed.
         return
 
+    # Two copies of the record have diverged if each has a change that the other lacks.
     diverged_copies = find_diverged_copies(recall.list_known_records(cluster, facts))
     if diverged_copies:
         yield _make_diverged_refusal(diverged_copies)
 
-    # With diverged copies there is no single history to compare with. This machine may undo its own changes.
+    # Find the recorded changes that this inventory would undo. With diverged copies, there is no single history to
+    # compare with. The token identifies the machine that runs mesosctl, whose own changes may be undone.
     undone = (
         []
         if diverged_copies
@@ -74,7 +78,8 @@ def find_refusals(
 
     # The remaining changes of other people that this inventory would undo.
     for change in undone_by_address.values():
-        # A change of entry is recorded as a removal (no roles `after`), although a member with that name still exists.
+        # If a member gets a new entry, the record shows a removal of the old entry (no roles `after`). A member with
+        # the same name then still exists.
         has_moved = not change.after and any(member.name == change.name for member in cluster.record.members)
         description = f"{change.author.user} gave it another entry" if has_moved else str(change)
         what = f"{description}, and this inventory would undo that"
@@ -85,7 +90,7 @@ def find_refusals(
 def check_new_servers_reachable(cluster: Cluster, unreachable: Mapping[str, HostFailure]) -> Iterator[Problem]:
     """Refuse to add a server that cannot be reached, because its address may be mistyped.
 
-    The other hosts would otherwise be configured for a quorum that counts it.
+    The other servers would otherwise count on the missing server for their quorum.
     """
     record = cluster.record
     if not (record and record.revision):
@@ -103,7 +108,7 @@ def check_new_servers_reachable(cluster: Cluster, unreachable: Mapping[str, Host
 def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
     """Return the refusal for a member that was simply deleted from the inventory.
 
-    It recommends `mesosctl replace` if the inventory has a new host with the member's roles, and otherwise `mesosctl
+    The advice is `mesosctl replace` if the inventory has a new host with the member's roles, and otherwise `mesosctl
     remove`. `is_lost` says that the member did not answer, and adds advice about `--force`.
     """
     recorded = cluster.record.roles if cluster.record else {}
@@ -130,9 +135,10 @@ def make_removed_member_refusal(cluster: Cluster, member: Member, reason: str, *
 
 
 def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
-    """Return why a member cannot simply be forgotten ("" if it can), and whether the operator may override that.
+    """Return a pair: why a member cannot simply be forgotten, and whether the operator may override that with
+    `--accept`.
 
-    `facts` is None if the member did not answer.
+    The reason is "" if the member can be forgotten. `facts` is None if the member did not answer.
     """
     if facts is None:
         reason = "It cannot be reached, and its servers may still run" if member.is_server else ""
@@ -148,6 +154,7 @@ def _describe_remaining_work(member: Member, facts: Facts | None, cluster_id: st
         if component.role in SERVER_ROLES and component.service in facts.enabled
     ]
     if services:
+        # The operator may override the refusal only if the services are known to be stopped. Only systemd tells that.
         is_stopped = facts.init == "systemd" and facts.running.isdisjoint(services)
         return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
 
