@@ -97,37 +97,37 @@ def _check_identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Prob
         return
 
     flags, hosts = agent_flags(cluster, host, facts), (host.name,)
-    change = agent_identity.plan_reconfiguration(cluster, host, facts, flags)
+    reconfiguration = agent_identity.plan_reconfiguration(cluster, host, facts, flags)
 
-    if change.fate is Fate.SEPARATED:
+    if reconfiguration.fate is Fate.SEPARATED:
         fix = (
             "if the addresses in the inventory are mixed up, correct them. If it is a copy, accept this, and it will "
             "become a new agent. The tasks and volumes of the original are not affected"
         )
-        yield Problem(IDENTITY, hosts, change.reason, fix, may_be_accepted=True)
+        yield Problem(IDENTITY, hosts, reconfiguration.reason, fix, may_be_accepted=True)
     elif dropped := _find_dropped_disks(facts, flags):
         text = f"the agent would lose {', '.join(dropped)}, where it has persistent volumes"
         fix = "keep that disk and its type, or first destroy the apps that `mesosctl volume list` shows on it"
         yield Problem(IDENTITY, hosts, text, fix)
-    elif change.former_name and agent_identity.holds_volumes(facts):
-        yield _refuse_renamed_agent(cluster, host, change, "it has persistent volumes")
-    elif change.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
-        text = f"this change needs a new agent, which would not have its persistent volumes: {change.reason}"
+    elif reconfiguration.former_name and agent_identity.holds_volumes(facts):
+        yield _refuse_renamed_agent(cluster, host, reconfiguration, "it has persistent volumes")
+    elif reconfiguration.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
+        text = f"this change needs a new agent, which would not have its persistent volumes: {reconfiguration.reason}"
         fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
-        yield Problem(IDENTITY, hosts, text, _add_policy_advice(cluster, change, fix))
-    elif change.fate is not Fate.STAYS and facts.mesos.tasks:
-        yield refuse_undrained_agent(cluster, host, change)
+        yield Problem(IDENTITY, hosts, text, _add_policy_advice(cluster, reconfiguration, fix))
+    elif reconfiguration.fate is not Fate.STAYS and facts.mesos.tasks:
+        yield refuse_undrained_agent(cluster, host, reconfiguration)
 
 
-def _refuse_renamed_agent(cluster: Cluster, host: Host, change: Reconfiguration, obstacle: str) -> Problem:
+def _refuse_renamed_agent(cluster: Cluster, host: Host, reconfiguration: Reconfiguration, obstacle: str) -> Problem:
     """Return the refusal for an agent whose name and address have both changed.
 
     Other refusals advise the operator to drain the agent first. That cannot work here, because the masters know the
     agent under a name that is no longer in the inventory. So the advice is to keep the old name for one run.
     """
-    line = format_inventory_line(cluster, host, change.former_name)
+    line = format_inventory_line(cluster, host, reconfiguration.former_name)
     fix = "keep that name for one run, and it keeps its id and its volumes. No task survives a new address"
-    return Problem(IDENTITY, (host.name,), f"{change.reason}, and {obstacle}", f"{fix}. Write: {line}")
+    return Problem(IDENTITY, (host.name,), f"{reconfiguration.reason}, and {obstacle}", f"{fix}. Write: {line}")
 
 
 def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
@@ -141,19 +141,19 @@ def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
     return [disk for disk in agent_identity.list_reserved_disks(facts) if disk in dropped_paths]
 
 
-def refuse_undrained_agent(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
+def refuse_undrained_agent(cluster: Cluster, host: Host, reconfiguration: Reconfiguration) -> Problem:
     """Return the refusal for an agent that still has tasks, which would not survive the change."""
-    if change.former_name:
-        return _refuse_renamed_agent(cluster, host, change, "it was not drained")
-    text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
-    return Problem(IDENTITY, (host.name,), text, _add_policy_advice(cluster, change, DRAIN_ADVICE))
+    if reconfiguration.former_name:
+        return _refuse_renamed_agent(cluster, host, reconfiguration, "it was not drained")
+    text = f"the agent is not drained, and its tasks would not survive this change: {reconfiguration.reason}"
+    return Problem(IDENTITY, (host.name,), text, _add_policy_advice(cluster, reconfiguration, DRAIN_ADVICE))
 
 
-def _add_policy_advice(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
+def _add_policy_advice(cluster: Cluster, reconfiguration: Reconfiguration, fix: str) -> str:
     """Return the advice `fix`, after a suggestion to change the flag `reconfiguration_policy` if that could help."""
-    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
+    if reconfiguration.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
-    if change.may_be_additive:
+    if reconfiguration.may_be_additive:
         return f"set reconfiguration_policy: additive in mesos.agent.flags if it only gains something; otherwise {fix}"
     return fix
 
@@ -223,13 +223,15 @@ def _find_harmful_changes(cluster: Cluster, host: Host, facts: Facts) -> Iterato
             SECURE_STEP_BY_STEP_ADVICE if _can_secure_step_by_step(cluster) else ACCEPT_LATER_ADVICE,
         )
 
-    required_login, requires_login = (is_on(flags, "authenticate_http_readwrite") for flags in (before, after))
+    requires_login_before, requires_login_after = (
+        is_on(flags, "authenticate_http_readwrite") for flags in (before, after)
+    )
     # If the agent already had a `jwt_secret_key`, it has given every executor a token, even without requiring tokens.
     if _is_turned_on(before, after, "authenticate_http_executors") and not before.get("jwt_secret_key"):
         yield AgentChange(
             "agent-authentication", "executors will need a token, and the running ones have none", ACCEPT_LATER_ADVICE
         )
-    elif required_login != requires_login and not is_on(before, DOWNGRADE):
+    elif requires_login_before != requires_login_after and not is_on(before, DOWNGRADE):
         # A running executor does not start or stop sending a token when its agent's settings change.
         yield AgentChange(
             "agent-authentication",
@@ -286,9 +288,9 @@ def _find_container_changes(host: Host, facts: Facts, after: Mapping[str, str]) 
     """Yield a change if new flags would cut the agent off from its running containers. The change lists those flags."""
     assert facts.mesos.agent is not None
     runtime, before = facts.mesos.agent.runtime, facts.mesos.agent.flags
-    # If the host no longer has the agent's old address, the executors have already lost the agent. The new address is
-    # then allowed, because the agent cannot even be drained until it uses that address. `host.place` is None if the
-    # inventory lists the host directly by its address.
+    # A new address normally cuts off the executors. But if the host no longer has the old address, they are already cut
+    # off. The new address is then allowed, because the agent cannot even be drained until it uses that address. This
+    # applies only if mesosctl has found the host's address itself (`host.place`), and not if the inventory lists it.
     has_lost_old_address = host.place is not None and before.get("ip") not in facts.network.addresses
 
     changed = []

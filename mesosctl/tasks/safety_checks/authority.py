@@ -119,16 +119,18 @@ def _check_vault_is_current(
     the vault may be further along in a rotation than the vault.
     """
     server_cas = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
-    deciding = server_cas or list(trusted.values())
-    is_known = any(own_cas.intersection(host_cas) for host_cas in deciding)
+    cluster_ca_lists = server_cas or list(trusted.values())
+    shares_ca_with_cluster = any(own_cas.intersection(host_cas) for host_cas in cluster_ca_lists)
     # The lists of CAs of all hosts that share a CA with this machine.
-    related = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
+    related_ca_lists = [host_cas for host_cas in trusted.values() if own_cas.intersection(host_cas)]
 
-    if any(_is_current(vault, host_cas) for host_cas in deciding):
+    if any(_is_current(vault, host_cas) for host_cas in cluster_ca_lists):
         # A host may have been restored from a snapshot that was taken during an earlier rotation. It still trusts a
         # retired CA, so it is behind this machine and not ahead. Ignore such a host.
-        related = [host_cas for host_cas in related if not any(ca.fingerprint in vault.retired for ca in host_cas)]
-    if is_known and all(_is_current(vault, host_cas) for host_cas in related):
+        related_ca_lists = [
+            host_cas for host_cas in related_ca_lists if not any(ca.fingerprint in vault.retired for ca in host_cas)
+        ]
+    if shares_ca_with_cluster and all(_is_current(vault, host_cas) for host_cas in related_ca_lists):
         return None
 
     fix = OBTAIN
@@ -138,10 +140,10 @@ def _check_vault_is_current(
         if masters and trusted.keys().isdisjoint(masters):
             what += f", and could not read them from a master ({list_some(masters, 'in all')})"
             fix = f"check that a master is up and that you can log in to it, and try again. Otherwise {OBTAIN}"
-    elif is_known:
+    elif shares_ca_with_cluster:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
-        hosts_date = max(authority.made for host_cas in deciding for authority in host_cas)
+        hosts_date = max(authority.made for host_cas in cluster_ca_lists for authority in host_cas)
         own_date = max(authority.made for authority in vault.authorities)
         what = (
             "this machine is out of date: its certificates and passwords are not those of the cluster "
@@ -197,9 +199,15 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
 
     # Only certificates that are installed on a host count here. `vault.hosts` has the existing certificates, by the
     # name of their holder.
-    needs = (need for need in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if need.is_installed)
-    unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
-    return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
+    needed_certificates = (
+        needed for needed in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if needed.is_installed
+    )
+    lacking_hosts = (
+        needed.host.name
+        for needed in needed_certificates
+        if not needed.is_met_by(vault.hosts.get(needed.holder), until)
+    )
+    return tuple(name for name in dict.fromkeys(lacking_hosts) if name in hosts)
 
 
 def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:

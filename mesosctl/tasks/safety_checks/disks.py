@@ -25,17 +25,17 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 yield from _check_disk(host.name, disk, present[disk.path])
 
 
-def _check_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
+def _check_disk(host: str, disk: Disk, disk_facts: DiskFacts) -> Iterator[Problem]:
     """Yield a refusal if a disk is not mounted, has files that the agent did not write, or is smaller than declared."""
-    if disk.type is DiskType.MOUNT and not present.is_mounted:
+    if disk.type is DiskType.MOUNT and not disk_facts.is_mounted:
         yield Problem(
             "disk-not-mounted",
             (host,),
             f"no file system is mounted at the disk {disk.path}, so its volume would be written to the one above it",
             "mount it, and add it to /etc/fstab; for a plain directory, set `type: path` and a `size`",
         )
-    elif present.foreign:
-        names = list_some([quoted_if_unprintable(name) for name in sorted(present.foreign)], "or more")
+    elif disk_facts.foreign:
+        names = list_some([quoted_if_unprintable(name) for name in sorted(disk_facts.foreign)], "or more")
         yield Problem(
             "disk-foreign",
             (host,),
@@ -43,10 +43,10 @@ def _check_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
             "would be deleted with its volume",
             f"move them away, or declare a directory such as {disk.path}/mesos with `type: path`",
         )
-    elif disk.size and disk.size > present.size:
+    elif disk.size and disk.size > disk_facts.size:
         yield Problem(
             "disk-size",
             (host,),
-            f"the disk {disk.path} is declared with {disk.size} MB, but its file system has {present.size} MB",
+            f"the disk {disk.path} is declared with {disk.size} MB, but its file system has {disk_facts.size} MB",
             "correct `size`, or mount the file system that is meant",
         )

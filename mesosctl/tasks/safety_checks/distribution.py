@@ -26,7 +26,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     This also refuses Clusterd, a fork of Apache Mesos, on a system for which Clusterd has no packages.
     """
     # Host names by (present runtime, declared runtime).
-    changed: dict[tuple[str, str], list[str]] = {}
+    hosts_by_change: dict[tuple[str, str], list[str]] = {}
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
         if not host_facts:
@@ -34,11 +34,14 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         if runs_mesos(host):
             yield from clusterd.find_refusals(cluster, host, host_facts)
 
-        for program, configured in (("mesos-master", host_facts.mesos.master), ("mesos-agent", host_facts.mesos.agent)):
-            if configured and configured.started and configured.runtime:
-                declared = runtime.predict_runtime(cluster, host_facts, program, configured.runtime)
-                if declared != configured.runtime:
-                    changed.setdefault((configured.runtime, declared), []).append(host.name)
+        for program, configuration in (
+            ("mesos-master", host_facts.mesos.master),
+            ("mesos-agent", host_facts.mesos.agent),
+        ):
+            if configuration and configuration.started and configuration.runtime:
+                declared = runtime.predict_runtime(cluster, host_facts, program, configuration.runtime)
+                if declared != configuration.runtime:
+                    hosts_by_change.setdefault((configuration.runtime, declared), []).append(host.name)
                     break
 
         marathon = host_facts.mesos.marathon
@@ -51,7 +54,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
                 "set marathon.home to the folder of Apache's Marathon",
             )
 
-    for (present, declared), names in changed.items():
+    for (present, declared), names in hosts_by_change.items():
         into = runtime.NAMES.get(declared, f"nothing, since there is no Mesos in {cluster.mesos.prefix}")
         yield Problem(
             "mesos-distribution",

@@ -62,10 +62,10 @@ def find_refusals(
     this, so that the operator can reduce a cluster to a single host.
     """
     facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
-    names = _map_addresses_to_names(cluster, facts)
-    foreign = _find_foreign_groups(cluster, facts, names)
-    foreign_hosts = {host for group in foreign for host in group.hosts}
-    members = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
+    names_by_address = _map_addresses_to_names(cluster, facts)
+    foreign_groups = _find_foreign_groups(cluster, facts, names_by_address)
+    foreign_hosts = {host for group in foreign_groups for host in group.hosts}
+    member_facts = {name: host_facts for name, host_facts in facts.items() if name not in foreign_hosts}
 
     accepted = accepted or Accepted()
     # Operators have always turned off a cluster's security with `--accept zookeeper-login`. For that to keep working,
@@ -78,14 +78,14 @@ def find_refusals(
         accepted = accepted.with_waived(OTHER_MEMBER)
 
     for check_results in (
-        (_refuse_group(cluster, group, facts) for group in foreign),
-        _check_cluster_ids(cluster, members),
-        _check_common_members(cluster, members, names, may_shrink=may_shrink),
-        _check_cluster_name(cluster, members),
-        _check_swapped_hosts(cluster, members),
-        state_folder.find_refusals(cluster, members),
+        (_refuse_group(cluster, group, facts) for group in foreign_groups),
+        _check_cluster_ids(cluster, member_facts),
+        _check_common_members(cluster, member_facts, names_by_address, may_shrink=may_shrink),
+        _check_cluster_name(cluster, member_facts),
+        _check_swapped_hosts(cluster, member_facts),
+        state_folder.find_refusals(cluster, member_facts),
         authority.find_refusals(
-            cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}
+            cluster, {name: host_facts.identity.authorities for name, host_facts in member_facts.items()}
         ),
     ):
         if remaining := [refusal for refusal in check_results if not accepted.covers(refusal)]:
@@ -105,8 +105,8 @@ def _list_configured_servers(facts: Facts) -> set[str]:
     The addresses come from both the host's identity file and its services' configuration. The file alone may be out of
     date, because an earlier release of mesosctl changes the configuration without updating the file.
     """
-    mesos, record = facts.mesos, facts.identity.record
-    addresses = set(record.servers if record else ())
+    mesos, identity_file = facts.mesos, facts.identity.record
+    addresses = set(identity_file.servers if identity_file else ())
 
     if facts.zookeeper.ours:  # mesosctl has written zoo.cfg
         addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
@@ -178,9 +178,9 @@ def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
 
 def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Problem:
     """Return the refusal for a group of hosts that belongs to another cluster."""
-    record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
+    identity_file = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
     addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
-    name = f" ({record.name})" if record else ""
+    name = f" ({identity_file.name})" if identity_file else ""
     what = f"belongs to another cluster{name}, whose servers are {list_some(addresses, 'servers')}"
     return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE_ADVICE, may_be_accepted=True)
 

@@ -87,8 +87,8 @@ def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     port = None if host.ssh.port == Ssh().port else host.ssh.port
     # A `HostEntry` is a parsed line of a list of hosts, with a name, a user, an address and a port. `ssh.address` is
     # set only if SSH must use another address than the entry.
-    entry = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
-    return host_entry.format_entry(entry._replace(name=name, user=user))
+    line = host_entry.parse(host.ssh.address) if host.ssh.address else HostEntry(host.entry, port=port)
+    return host_entry.format_entry(line._replace(name=name, user=user))
 
 
 def _is_clone(facts: Facts, original: Facts | None) -> bool:
