@@ -1,11 +1,17 @@
 """The main program of mesos-names, the service on each agent host that gives apps DNS names and virtual IPs (VIPs).
 
-The controller starts three programs. The DNS forwarder (the "resolver") receives the queries of Mesos tasks, unbound
-holds the cluster's records, and HAProxy balances the VIPs. The controller updates them whenever Marathon's apps, the
-settings or the host's DNS configuration change. It also writes the resolv.conf files that tasks use.
+The controller starts three programs:
 
-Problems of the service ("findings") are written to `status.json`, which `mesosctl status` reads. Each finding has a
-message, and a `NamesTrouble` as its code.
+- The DNS forwarder, also called the resolver, receives the DNS queries of Mesos tasks.
+- unbound holds the cluster's DNS records.
+- HAProxy passes connections to a VIP on to the app's tasks.
+
+Each program has a wrapper whose method `serve` starts the program or updates its configuration. The controller calls
+`serve` whenever Marathon's apps, the settings or the host's DNS configuration change. It also writes resolv.conf
+files, which are mounted over /etc/resolv.conf in the tasks.
+
+Problems are written to `status.json`, which `mesosctl status` reads. A problem of the service as a whole is a
+`NamesFinding`: a message, and a code from the enum `NamesTrouble`.
 """
 
 from __future__ import annotations
@@ -46,7 +52,7 @@ _HEALTH_CHECK_SECONDS = 2.0
 _TASK_CHECK_SECONDS = 6.0
 _replace = msgspec.structs.replace
 _FileIdentity = tuple[int, int]
-"""A file's inode and the time of its last change. Together they reveal that it was modified or replaced."""
+"""A file's inode and the time of its last change. The pair changes if the file is modified or replaced."""
 
 
 class NamesController:
@@ -68,17 +74,23 @@ class NamesController:
         """Keeps the cluster's domains registered with systemd-resolved."""
         self._network = NetworkWatch(settings, script=settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
+        """The DNS configuration of the host and of Docker."""
 
         self._records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
-        """The host addresses, settings and unresolved hosts from which the cached records of the apps were built."""
+        """The host addresses, settings and unresolved hosts that were used to build `_records_by_app`."""
 
         self._is_serving = False
+        """Whether the resolver answers, so that tasks should use it."""
         self._unreachable_tasks: set[Upstream] = set()
         self._mounted: tuple[bool, _FileIdentity | None] | None = None
-        """`_is_serving` and the identity of the host's resolv.conf when the tasks' mounts were last updated."""
+        """`_is_serving` and the identity of the host's resolv.conf, at the time when the tasks' mounts were last
+        updated.
+        """
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
-        """The error of the last update, of the last reload of files, and of the last save. Empty after a success."""
+        """The error messages of the last update, the last reload of files, and the last save. Each is empty after a
+        success.
+        """
         self._status_writer = StatusWriter()
 
     async def run(self) -> None:
@@ -114,7 +126,8 @@ class NamesController:
             for loop_task in finished:
                 loop_task.result()  # raises the exception of a loop that has failed
         finally:
-            # Let a running update finish. A signal during a reload could end HAProxy and its connections.
+            # Let a running update finish. Signalling HAProxy in the middle of a reload could kill it, and with it all
+            # connections.
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._updating.acquire(), STOP_SECONDS)
 
@@ -144,7 +157,7 @@ class NamesController:
         dns_records, vips = self._build_records(), list(self._build_vip_routes())
         haproxy_error = await _run_and_get_error(self._balancer.serve(vips))
 
-        # Health probes use a special VIP, at which HAProxy itself answers.
+        # Also publish the name of the special VIP for health probes. HAProxy itself answers at that VIP.
         if self._balancer.has_vips:
             dns_records |= records.build_probe_records(probe_address(self._settings))
         unbound_error = await _run_and_get_error(self._unbound.serve(dns_records))
@@ -167,10 +180,12 @@ class NamesController:
         basis = (known.hosts, settings, feed.unresolved)
         if basis != self._records_basis:
             self._records_basis, self._records_by_app = basis, {}
-            # All records are rebuilt below, and `feed.address_of` then registers each host that is still needed.
+            # The feed resolves every host that `feed.address_of` was asked about. Make it forget them, since some may
+            # no longer be needed. Rebuilding all records below registers the needed hosts again.
             feed.forget_hosts()
 
-        # The feed replaces the object of an app that has changed, so the same object means the same records.
+        # The feed creates a new object whenever an app changes. So if the object is the same, the cached records are
+        # still valid.
         cached = self._records_by_app
         records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
         for app_id, app in known.apps.items():
@@ -209,12 +224,13 @@ class NamesController:
             yield known.vips[name], route
 
     def _publish_resolv_conf(self) -> None:
-        """Write the tasks' resolv.conf files, and update the mounts of running tasks if necessary."""
+        """Write the tasks' resolv.conf files. If necessary, also mount them into the running tasks, or unmount them."""
         settings = self._settings
         reachable = self._network.containers_reach_resolver
         resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
 
-        # When the host replaces its resolv.conf, the kernel detaches the mounts over that file in all tasks.
+        # Mount again if the host has replaced its own resolv.conf, because the kernel then detaches the mounts over
+        # that file in all tasks.
         mount_state = (self._is_serving, _get_file_identity(settings.resolv_conf))
         if mount_state != self._mounted:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
@@ -240,7 +256,9 @@ class NamesController:
             await asyncio.sleep(_FILE_POLL_SECONDS)
 
     async def _reload_files(self) -> None:
-        """Read the host's DNS configuration and the settings again, and apply them. An error goes into the status."""
+        """Read the host's DNS configuration and the settings again, and apply them. An error is kept for the status
+        file.
+        """
         try:
             self._dns = resolv_conf.read_host(self._settings)
             await self._forwarder.serve(self._build_forwarding_rules())
@@ -258,13 +276,13 @@ class NamesController:
     async def _monitor_health(self) -> None:
         """Periodically probe the network, save the known names, retry failed updates, and write the status file.
 
-        While the resolver does not answer, tasks are switched to the host's DNS servers. They could not resolve any
-        name otherwise, because their resolv.conf lists only the resolver.
+        Normally a task's resolv.conf lists only the resolver. So while the resolver does not answer, the file is
+        changed to list the host's DNS servers. Otherwise the tasks could not resolve any name.
         """
         while True:
             await self._network.check_and_repair(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
             self._is_serving = self._network.resolver_answers
-            # Reload even if no file has changed, because Docker's networks may have.
+            # Reload even if no file has changed, because the reload also picks up changes of Docker's networks.
             await self._reload_files()
             await self._save_known_names()
             if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
@@ -275,7 +293,8 @@ class NamesController:
     async def _monitor_tasks(self) -> None:
         """Periodically find the tasks that HAProxy cannot reach.
 
-        A task is reported only after two checks in a row. If it has simply exited, Marathon will have noticed by then.
+        A task is reported only if it is unreachable in two checks in a row. This excludes a task that has simply
+        exited, because Marathon removes such a task before the second check.
         """
         previously_unreachable: set[Upstream] = set()
         while True:
@@ -303,7 +322,8 @@ class NamesController:
         for host in self._feed.unresolved:
             yield NamesFinding(NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}")
 
-        # While Marathon is unreachable, these tasks may simply have exited.
+        # While Marathon is unreachable, the list of tasks is out of date, and these tasks may simply have exited. So do
+        # not report them.
         if self._unreachable_tasks and not self._feed.trouble:
             first, *others = sorted(self._unreachable_tasks, key=lambda upstream: upstream.task)
             message = f"VIPs cannot reach the task {first.task} at {first.host}:{first.port}"
@@ -352,7 +372,9 @@ def _get_file_identity(path: str | Path) -> _FileIdentity | None:
 
 
 def _stop_leftover_programs(run_dir: str) -> None:
-    """Stop the programs that a killed controller left behind: kill its unbound, and make its HAProxy stop listening."""
+    """Stop the programs that a killed controller left behind. unbound is killed, and HAProxy is told to stop
+    listening.
+    """
     # Each program is recognized by the configuration file on its command line.
     signals = {f"{run_dir}/{CONFIGURATION}": signal.SIGKILL, f"{run_dir}/haproxy.cfg": signal.SIGUSR1}
     for process in Path("/proc").glob("[0-9]*"):

@@ -40,8 +40,9 @@ class KnownNames(msgspec.Struct):
     apps: dict[str, NamedApp] = {}
     """The apps by id. Their VIPs list only the tasks that should get traffic."""
     master: tuple[str, PortNumber] | None = None
-    """The host and port of the leading master. `marathon` is the same for the leading Marathon."""
+    """The host and port of the leading master."""
     marathon: tuple[str, PortNumber] | None = None
+    """The host and port of the leading Marathon."""
     hosts: dict[str, str] = {}
     """The IP address for each host name. It is "" if the name has never been resolved."""
     vips: dict[RelativeName, str] = {}
@@ -60,8 +61,8 @@ def _normalize_ip(host: str) -> str:
 class NameFeed(MarathonFollower):
     """Updates `known` from Marathon and from DNS lookups, and sets the event `changed` after each update.
 
-    The base class calls `_poll` in a loop. Its attribute `trouble` says why the names may be out of date, and is empty
-    if nothing is wrong.
+    The base class calls `_poll` in a loop. The inherited attribute `trouble` is a message that says why the names may
+    be out of date. It is empty if nothing is wrong.
     """
 
     def __init__(self, settings: Callable[[], NamesSettings], changed: asyncio.Event) -> None:
@@ -71,8 +72,11 @@ class NameFeed(MarathonFollower):
         self._file = Path(settings().work_dir) / "names.json"
         self._saved = b""
         self._writer = ThreadPoolExecutor(1)
-        """A single thread, so that the last write at shutdown cannot overtake one that is still running."""
+        """The thread that writes `names.json`. With a single thread, the last write at shutdown cannot overtake an
+        earlier write.
+        """
         self._needed_hosts: set[str] = set()
+        """The host names that `address_of` has been asked about. `look_up_hosts` keeps resolving them."""
         self._has_new_host = asyncio.Event()
         self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
 
@@ -91,11 +95,11 @@ class NameFeed(MarathonFollower):
         return sorted(host for host in self._needed_hosts if self.known.hosts.get(host) == "")
 
     def forget_hosts(self) -> None:
-        """Stop resolving all hosts. `address_of` adds back those that are still needed."""
+        """Stop resolving all hosts. A host is resolved again once `address_of` is asked about it."""
         self._needed_hosts = set()
 
     async def look_up_hosts(self) -> None:
-        """Resolve the needed host names forever: new ones at once, and known ones every minute.
+        """Keep resolving the needed host names. A new name is looked up at once, and a known name every minute.
 
         Names that have no address yet are retried every few seconds. A host keeps its last address if a lookup fails.
         """
@@ -107,7 +111,8 @@ class NameFeed(MarathonFollower):
             addresses = zip(due, await asyncio.gather(*map(_look_up, due)), strict=True)
             next_lookup_at |= dict.fromkeys(due, now + _LOOKUP_SECONDS)
 
-            # The dict is replaced and never modified, because the controller compares it with the one that it saw last.
+            # Replace the dict instead of modifying it. The controller keeps the previous dict, and detects changes by
+            # comparing the two.
             self.known.hosts = hosts | {host: address or hosts.get(host, "") for host, address in addresses}
             if self.known.hosts != hosts:
                 self._changed.set()
@@ -122,7 +127,11 @@ class NameFeed(MarathonFollower):
             self._saved = content
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        """Wait for Marathon's next answer, apply it, and return its digest. `digest` identifies the previous answer."""
+        """Wait for Marathon's next answer, apply it, and return its digest.
+
+        `digest` identifies the previous answer. Marathon holds the request until it has something newer, or until a
+        timeout.
+        """
         answer = await self._fetch_next_answer(session, url, "/v2/names", digest, NamesAnswer)
         if answer.digest != digest:
             self.apply_answer(answer)
@@ -130,11 +139,12 @@ class NameFeed(MarathonFollower):
         return answer.digest
 
     def apply_answer(self, answer: NamesAnswer) -> None:
-        """Merge an answer of Marathon, which lists either all apps or only the changed ones, into `known`."""
+        """Merge an answer of Marathon into `known`. The answer lists either all apps or only the changed apps."""
         known = self.known
         known.master, known.marathon = answer.master or known.master, answer.marathon or known.marathon
 
-        # A Marathon without any state may have lost its data. Keep serving the last names.
+        # `blank` means that Marathon has no stored state at all. It may have lost its data, so keep serving the last
+        # names.
         if answer.blank and known.apps:
             self.trouble = _NO_STATE_MESSAGE
             return
@@ -151,7 +161,8 @@ class NameFeed(MarathonFollower):
                 apps.pop(id, None)
                 continue
 
-            # Keep only the VIPs' tasks ("upstreams") that should get traffic. That depends on which tasks get it now.
+            # Keep only those tasks ("upstreams") of each VIP that should get traffic. A task whose health is still
+            # unknown is kept only if it is already getting traffic (`in_use`).
             previous_app = known.apps.get(id, NamedApp())
             in_use = {upstream.task for vip in previous_app.vips for upstream in vip.upstreams}
             vips = tuple(_replace(vip, upstreams=tuple(select_upstreams(vip.upstreams, in_use))) for vip in app.vips)

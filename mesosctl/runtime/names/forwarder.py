@@ -1,14 +1,15 @@
-"""The DNS forwarder of mesos-names, which Mesos tasks use as their name server.
+"""The DNS forwarder of mesos-names, the service for the cluster's DNS names. Mesos tasks use it as their name server.
 
-It passes queries for the cluster's zones to unbound, and all others to the host's DNS servers. It runs as a separate
-process, so that it needs no privileges and is not delayed by the controller, the main process of mesos-names. The
-controller passes it the sockets, and sends it rules as lines of JSON on standard input.
+The forwarder passes queries for the cluster's zones to the DNS server unbound, and all other queries to the host's DNS
+servers. It runs as a separate process, so that it needs no privileges and is not delayed by the *controller*, the main
+process of mesos-names. The controller opens the sockets for the forwarder, and sends rules as lines of JSON to the
+forwarder's standard input.
 
-The forwarder outlives the controller for a while. Programs that have not reread resolv.conf keep querying it during a
-restart of mesos-names, and can thus still resolve names outside the cluster.
+The forwarder keeps running for a while after the controller has exited. Some programs do not reread resolv.conf, and
+keep querying the forwarder during a restart of mesos-names. They can thus still resolve names outside the cluster.
 
-Neither of the usual programs can do this job. dnsmasq either waits for a failing server or loses the answers of the
-servers after it. unbound sends a new query for each link of a CNAME chain, and discards late answers.
+dnsmasq and unbound cannot do this job. dnsmasq either waits for a failing server, or loses the answers of the servers
+that are listed after it. unbound sends a new query for each link of a CNAME chain, and discards late answers.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ Each list has its own limit, so that unresponsive servers cannot crowd out queri
 """
 MAX_CONNECTIONS = 200
 _USER = "unbound"
-"""The unprivileged user as which the forwarder runs."""
+"""The unprivileged user that the forwarder runs as."""
 _IDLE_SECONDS = 20
 _LINGER_SECONDS = 60
 """How long the forwarder keeps answering after the controller has exited, unless a new forwarder replaces it."""
@@ -48,12 +49,13 @@ class ForwardingRules(msgspec.Struct, frozen=True, kw_only=True):
     """Which clients may query the forwarder, and where their queries go."""
 
     zones: tuple[str, ...]
+    """The cluster's own DNS zones, such as `mesos`."""
     authority: str
-    """The address of the server that is authoritative for `zones`."""
+    """The address of unbound, which answers the queries for `zones`."""
     port: int
     """The port of all upstream servers."""
     clients: dict[str, tuple[str, ...]]
-    """For each network that may send queries, the servers that get its queries for names outside of `zones`."""
+    """The networks that may send queries, each with the DNS servers to use for names outside of `zones`."""
 
 
 class ForwarderProcess:
@@ -80,8 +82,8 @@ class ForwarderProcess:
         with socket.socket(type=socket.SOCK_DGRAM) as datagrams, socket.socket() as listener:
             try:
                 for endpoint in (listener, datagrams):
-                    # The previous forwarder may still have the UDP port. The kernel prefers the socket that was bound
-                    # last.
+                    # The previous forwarder may still have the UDP port, so allow sharing it. The kernel then delivers
+                    # queries to the socket that was bound last.
                     endpoint.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                     await self._bind(endpoint)
             except OSError as error:
@@ -162,7 +164,8 @@ class DnsForwarder(asyncio.DatagramProtocol):
     ) -> None:
         """Start to resolve one query, and pass the reply to `send`.
 
-        A client that is not allowed gets REFUSED. Malformed queries, and those beyond the limit, are dropped.
+        A client that is not allowed gets REFUSED. A query is dropped if it is malformed, or if `MAX_QUERIES` are
+        already in progress on its servers.
         """
         try:
             query = messages.read_query(message)
@@ -183,7 +186,7 @@ class DnsForwarder(asyncio.DatagramProtocol):
             lookup.add_done_callback(destination.lookups.discard)
 
     def _choose_servers(self, query: DnsQuery, client: str) -> _ServerList | None:
-        """Return the servers to which a query goes, or None if the client is not allowed."""
+        """Return the servers that should get a query, or None if the client is not allowed."""
         client_servers = self._find_client_servers(client)
         if client_servers is None:
             return None
@@ -199,8 +202,8 @@ class DnsForwarder(asyncio.DatagramProtocol):
 async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
     """Run the forwarder, with the rules that arrive on standard input.
 
-    The end of the input means that the controller has exited. UDP queries are then still answered for a while, until a
-    new forwarder has taken over.
+    The end of the input means that the controller has exited. UDP queries are then still answered until a new forwarder
+    has taken over, but at most for `_LINGER_SECONDS`.
     """
     loop, controller = asyncio.get_running_loop(), asyncio.StreamReader(limit=2**20)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(controller), sys.stdin)
@@ -214,7 +217,7 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
     async for rules in all_rules:
         forwarder.apply_rules(rules)
 
-    # The controller has exited, and its successor will need the TCP port.
+    # The controller has exited. Free the TCP port for the next forwarder, and wait until that forwarder has taken it.
     server.close()
     for _ in range(_LINGER_SECONDS):
         await asyncio.sleep(1)

@@ -1,6 +1,7 @@
 """Parses and builds the header and the question of DNS messages (RFC 1035).
 
-That is all that the DNS forwarder and the health probes of mesos-names need. Records are passed on unparsed.
+This is for mesos-names, the service for the cluster's DNS names. Its forwarder and its health probes need nothing else
+from a message, so records are passed on unparsed.
 """
 
 from __future__ import annotations

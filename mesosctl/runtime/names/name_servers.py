@@ -1,12 +1,12 @@
 """Resolves one DNS query through a list of upstream name servers, for the DNS forwarder of mesos-names.
 
 Messages are passed on unchanged, and nothing is cached. For a Mesos task, lookups through the forwarder must work as
-well as direct lookups with glibc or musl. glibc asks the servers in order, which matters because a later server may not
-know a company's internal names. musl asks all at once, so it never waits for a server that is down.
+well as direct lookups with either C library. glibc asks the servers in order, which matters because a later server may
+not know a company's internal names. musl asks all servers at once, so it never waits for a server that is down.
 
-This module combines the two methods. It asks the next server as soon as one has failed or is late. A positive answer is
-returned at once. A denial ("no such name or record") is returned only after the servers earlier in the list have had
-time to answer. A server that answers nothing at all is called "silent", and is asked last.
+This module combines the two methods. It asks the next server as soon as the previous server has failed or is late. A
+positive answer is returned at once. A denial ("no such name or record") is returned only after the servers earlier in
+the list have had time to answer. A server that answers nothing at all is called "silent", and is asked last.
 """
 
 from __future__ import annotations
@@ -74,7 +74,7 @@ class NameServer:
             self._probing.cancel()
 
     async def _probe(self) -> None:
-        """Send test queries until one is answered. After several unanswered ones, the server counts as silent."""
+        """Send test queries until the server answers. It counts as silent once several queries have gone unanswered."""
         unanswered = 0
         while not await self._answers_probe():
             unanswered += 1
@@ -88,7 +88,7 @@ class NameServer:
     async def _answers_probe(self) -> bool:
         """Return whether the server replies in time to a query for `localhost`.
 
-        Every server can answer or refuse that query without asking another.
+        Every server can answer or refuse that query by itself, so the reply does not depend on other servers.
         """
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(_PROBE_SECONDS):
@@ -191,9 +191,7 @@ class _Lookup:
         return first_failure
 
     def _awaits_earlier_server(self) -> bool:
-        """Return whether a denial should be held back, because a server that was asked earlier may still answer in
-        time.
-        """
+        """Return whether to hold a denial back, because a server that was asked earlier may still answer in time."""
         if time.monotonic() - self._started >= DENIAL_SECONDS:
             return False
         for server, attempt in self._attempts.items():

@@ -1,7 +1,8 @@
 """Runs code inside the Linux namespaces of Mesos tasks, for mesos-names, the service for the cluster's DNS names.
 
 The service uses this to mount its resolv.conf into running tasks, and to probe DNS from the network of a container. No
-program is executed in those namespaces. A short-lived thread enters one with setns(2) and makes the system calls.
+program is executed in those namespaces. Instead, a short-lived thread enters a namespace with setns(2) and makes the
+system calls.
 
 The imported module `published` has the paths of the files that the service provides to tasks.
 """
@@ -34,12 +35,15 @@ _libc = ctypes.CDLL(None, use_errno=True)
 def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
     """Mount the service's resolv.conf into all running non-Docker tasks if `serving`, and unmount it otherwise.
 
-    `serving` is whether the service's DNS resolver works. The call must be repeated whenever the host renames a new
-    file over its own resolv.conf, as NetworkManager and dhclient do, because the kernel then detaches the mount.
+    `serving` is whether the service's DNS resolver works.
+
+    NetworkManager and dhclient replace the host's resolv.conf by renaming a new file over it. The kernel then detaches
+    the mounts in the tasks, so this function must be called again.
     """
     folder = Path(run_dir, published.FOLDER).resolve()
     service_file = str(folder / published.HOST_FILE)
-    # The file that a task sees as /etc/resolv.conf before the change: the host's, or else the service's.
+    # Find the file that a task sees as /etc/resolv.conf before the change. That is the host's file before mounting, and
+    # the service's file before unmounting.
     try:
         file_to_replace = os.stat(published.RESOLV_CONF if serving else service_file)
     except FileNotFoundError:
@@ -61,7 +65,7 @@ def mount_resolv_conf(run_dir: str, *, serving: bool) -> None:
 
 
 def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
-    """Call `work` in the network namespace of each Docker container that has one, and yield the results.
+    """Call `work` in each network namespace that belongs to a Docker container, and yield the results.
 
     A container is skipped if `work` raises OSError there.
     """
@@ -74,10 +78,10 @@ def run_in_container_networks(work: Callable[[], T]) -> Iterator[T]:
 
 
 def _iter_task_namespaces(folder: Path) -> Iterable[int]:
-    """Yield a file descriptor for the mount namespace of each task. It is valid until the next one is requested.
+    """Yield a file descriptor for the mount namespace of each task. Each is closed when the iteration continues.
 
-    The agent marks a task's namespace by mounting `folder` in it. Namespaces that a task has created within a user
-    namespace of its own are skipped.
+    The Mesos agent marks the namespaces of tasks by mounting `folder` in them. A task may create further mount
+    namespaces inside a user namespace of its own. They inherit the mark, but are skipped.
     """
     seen_inodes = {os.stat("/proc/self/ns/mnt").st_ino}  # the service's own namespace is skipped
     own_user_namespace = os.stat("/proc/self/ns/user")

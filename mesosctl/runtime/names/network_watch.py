@@ -28,7 +28,9 @@ class NetworkWatch:
     """The latest results of the network probes."""
 
     def __init__(self, settings: NamesSettings, script: Path) -> None:
-        """`script` is the shell script with which the service's systemd unit creates the network."""
+        """`script` is the shell script that creates the network when the service starts. It can also repair the
+        network.
+        """
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
         self._container_reach = ContainerReach.UNKNOWN
@@ -58,8 +60,10 @@ class NetworkWatch:
     async def check_and_repair(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
         """Restore missing routes, and probe the resolver and the VIPs from the host and from Docker containers.
 
-        Raises FileNotFoundError if the network namespace in which HAProxy serves the VIPs is gone. HAProxy must then be
-        restarted in a new namespace.
+        `bridge_networks` are the IP networks of Docker's bridges.
+
+        HAProxy normally serves the VIPs in a network namespace of its own. Raises FileNotFoundError if that namespace
+        has been deleted, because HAProxy must then be restarted in a new namespace.
         """
         namespace = self._settings.namespace
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
@@ -101,8 +105,8 @@ class NetworkWatch:
                 probes.probe_from_containers, self._settings, bridge_networks, with_vip=with_vip
             )
 
-        # UNKNOWN means that there was no container to probe from. It must not replace NOTHING, or the next container
-        # would be given a resolver that it cannot reach.
+        # UNKNOWN means that there was no container to probe from. In that case, keep an earlier result of NOTHING.
+        # Otherwise the next container would be told to use a resolver that it cannot reach.
         keeps_last_failure = reach is ContainerReach.UNKNOWN and self._container_reach is ContainerReach.NOTHING
         if not keeps_last_failure:
             self._container_reach = reach

@@ -1,11 +1,11 @@
 """Health probes for the DNS resolver and the virtual IPs (VIPs) of mesos-names, the service for apps' DNS names.
 
 The probes make the requests that a Mesos task would make, from the host and from inside Docker containers. No app is
-contacted: the VIP probe goes to a special address at which HAProxy itself answers. `network_watch` runs these blocking
+contacted: the VIP probe goes to a special address where HAProxy itself answers. `network_watch` runs these blocking
 functions and acts on the results.
 
-The VIPs normally listen in a network namespace (`settings.namespace`), which a link connects to the host. Without such
-a namespace, there is no address or route to check.
+The VIPs normally listen in a network namespace (`settings.namespace`). A virtual link connects that namespace to the
+host. If no namespace is configured, there is no address or route to check.
 """
 
 from __future__ import annotations
@@ -53,8 +53,8 @@ def has_address(settings: NamesSettings) -> bool:
 def has_routes(settings: NamesSettings) -> bool:
     """Return whether the host has both routes that the VIPs need.
 
-    One sends their traffic over the link to their namespace. The other, a wider reject route, keeps that traffic from
-    leaving the host if the link goes down.
+    The first route sends the VIPs' traffic over the link to their namespace. The second is a reject route for a wider
+    network. It keeps that traffic from leaving the host if the link goes down.
     """
     if not settings.namespace:
         return True
@@ -75,8 +75,8 @@ def vip_answers(settings: NamesSettings) -> bool:
 def bridge_is_cut_off() -> bool:
     """Return whether docker0 has containers attached, but has lost its IP network.
 
-    This needs a separate check. `probe_from_containers` recognizes containers by the IP networks of the bridges, so it
-    would overlook these.
+    `probe_from_containers` cannot detect this. It recognizes containers by the IP networks of the bridges, so it would
+    overlook the containers on such a bridge.
     """
     try:
         socket.if_nametoindex(_DEFAULT_BRIDGE.name)  # /sys may show another network namespace
@@ -90,7 +90,7 @@ def bridge_is_cut_off() -> bool:
 def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
     """Probe from a few containers on Docker's bridges, and return the best result.
 
-    The best one counts because a container may be in a network that is isolated on purpose.
+    A bad result from a single container proves nothing, because its network may be isolated on purpose.
     """
 
     def probe() -> ContainerReach:
@@ -109,7 +109,10 @@ def probe_from_containers(settings: NamesSettings, bridge_networks: Sequence[str
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
-    """Return whether one of several tries of `attempt` succeeds. Raises OSError if this network cannot send at all."""
+    """Call `attempt` several times, and return whether any call succeeds.
+
+    Raises OSError if nothing can be sent at all from this network.
+    """
     for _ in range(_ATTEMPTS):
         try:
             if attempt(settings):

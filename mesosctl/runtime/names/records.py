@@ -1,8 +1,9 @@
 """Builds the cluster's DNS records: A, AAAA and SRV records for apps, virtual IPs (VIPs), masters and agents.
 
-The names follow the scheme of Mesos-DNS. Apps are in `DOMAIN`, which is `marathon.mesos`. The records end up unescaped
-in the configuration of the DNS server unbound. That is safe because every part comes from a validated struct or is an
-IP address.
+The names follow the scheme of Mesos-DNS. Apps are in `DOMAIN`, which is `marathon.mesos`.
+
+The records are written to the configuration of the DNS server unbound without escaping. That is safe because every part
+of a record is an IP address, or was validated when it was decoded.
 """
 
 from __future__ import annotations
@@ -30,8 +31,8 @@ _AGENT_DOMAIN = "marathon.slave.mesos"
 def build_app_records(app: NamedApp, address_of: AddressOf) -> Records:
     """Return the address and SRV records of an app and its tasks. Tasks on unresolved hosts are left out.
 
-    The records under `marathon.slave.mesos` equal those under `marathon.mesos`, because a task always has its agent's
-    address.
+    Mesos-DNS gives a task's own address under `marathon.mesos`, and its agent's address under `marathon.slave.mesos`.
+    Here a task always has its agent's address, so both domains get the same records.
     """
 
     def iter_records(domain: str) -> Iterator[tuple[str, str]]:

@@ -1,9 +1,9 @@
 """Reads the DNS configuration of the host and of Docker, and writes the resolv.conf files that Mesos tasks use.
 
 This is part of mesos-names, the service for the cluster's DNS names. While the service's DNS resolver works, the files
-point tasks to it. Otherwise they list the servers that tasks would use without the service. There is one file for tasks
-in the host's network, and one for containers on a Docker bridge. The imported module `published` has the names of the
-files. "The engine" is the Docker daemon.
+point tasks to the resolver. Otherwise they list the servers that tasks would use without the service. There is one file
+for tasks in the host's network, and one for containers on a Docker bridge. The imported module `published` has the
+names of the files.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ class ResolvConf(NamedTuple):
         """Return a copy that has `resolver` as its only server.
 
         There must be no fallback servers. musl asks all servers at once and believes the first reply. A fallback server
-        could be the first, and would reply that the cluster's names do not exist.
+        could reply first, and would say that the cluster's names do not exist.
         """
         return self._replace(servers=(resolver,))
 
@@ -53,22 +53,31 @@ class ResolvConf(NamedTuple):
 
 
 class HostDns(NamedTuple):
-    """How tasks would resolve names without mesos-names: `host` in the host's network, `bridge` on Docker's bridges."""
+    """How tasks would resolve names without mesos-names.
+
+    `host` applies to tasks in the host's network, and `bridge` to containers on Docker's bridges.
+    """
 
     host: ResolvConf
     bridge: ResolvConf
     engine_has_servers: bool
-    """Whether Docker's `dns` setting lists servers. Containers must then not get the answers of the host's servers."""
+    """Whether Docker's `dns` setting lists servers. If so, containers' queries go to those servers, not to the
+    host's.
+    """
     bridge_networks: tuple[str, ...]
+    """The IP networks of Docker's bridges."""
     knows_default_bridge: bool
     """Whether Docker's default bridge was found.
 
-    It is not found if the engine's command line selects a different default bridge. That bridge is missing from
-    `bridge_networks`, so the resolver would refuse the queries of its containers.
+    It is not found if an option on dockerd's command line selects a different default bridge, because only daemon.json
+    is read. That bridge is then missing from `bridge_networks`, and the resolver would refuse the queries of its
+    containers.
     """
 
     def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
-        """Return the networks that may query the resolver, each with the servers that resolve its external names."""
+        """Return the networks that may query the resolver, each with the servers to use for names outside the
+        cluster.
+        """
         own_network = "127.0.0.0/8" if ipaddress.ip_address(resolver).is_loopback else f"{resolver}/32"
         for_containers = self.bridge.servers if self.engine_has_servers else self.host.servers
         return {own_network: self.host.servers} | dict.fromkeys(self.bridge_networks, for_containers)
@@ -93,7 +102,7 @@ def parse(text: str, resolver_address: str) -> ResolvConf:
 
 
 def _parse_addresses(texts: Iterable[str], resolver_address: str) -> Iterator[str]:
-    """Yield those of `texts` that are valid IP addresses, except `resolver_address`."""
+    """Yield the texts that are valid IP addresses, except `resolver_address`."""
     for text in texts:
         with contextlib.suppress(ValueError):
             if text != resolver_address:
@@ -128,11 +137,13 @@ def _read_docker_settings(settings: NamesSettings) -> tuple[ResolvConf, str]:
 def read_host(settings: NamesSettings) -> HostDns:
     """Read the host's resolv.conf, Docker's settings and the routes, and return how tasks would resolve names.
 
-    Bridge containers get Docker's DNS settings where it has any, and otherwise inherit those of the host.
+    Bridge containers get the servers, search domains and options from Docker's settings. Whatever is not set there is
+    inherited from the host.
     """
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
-    # Containers inherit the first configuration that has a server which they can reach.
+    # Containers inherit from the host's resolv.conf. If that has no server that they can reach, they inherit from the
+    # first of `UPLINK_FILES` that does.
     candidates = map(_keep_routable_servers, (host, *uplinks))
     inherited = next((conf for conf in candidates if conf.servers), _keep_routable_servers(host))
 
@@ -159,7 +170,10 @@ def read_host(settings: NamesSettings) -> HostDns:
 
 
 def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: bool) -> None:
-    """Write the tasks' resolv.conf files, a list of DNS servers for Docker, and a marker of `serving`. Raises OSError.
+    """Write the files that tell tasks and the Mesos agent how to resolve names. Raises OSError.
+
+    These are the two resolv.conf files, a list of DNS servers for containers whose resolv.conf Docker writes, and a
+    marker file that exists only while `serving`.
 
     `serving` is whether the resolver answers, and `reachable` is whether bridge containers can reach it.
     """
@@ -172,7 +186,8 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     files = {
         published.HOST_FILE: for_host.render(),
         published.BRIDGE_FILE: for_bridge.render(),
-        # If this process is killed, the systemd unit copies the `.stopped` files over the others.
+        # If this process is killed, the systemd unit copies each `.stopped` file over the file without that suffix.
+        # Tasks then fall back to their usual DNS servers.
         f"{published.HOST_FILE}.stopped": dns.host.render(),
         f"{published.BRIDGE_FILE}.stopped": dns.bridge.render(),
         published.SERVERS_FILE: " ".join(with_fallbacks),
@@ -188,7 +203,8 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
 
 
 def _overwrite(path: Path, content: bytes) -> None:
-    """Replace a file's content in place, as a mounted file requires.
+    """Replace a file's content in place. The file is mounted into tasks, which would not see a new file of the same
+    name.
 
     The new content is first padded to the old length, so a reader never sees an empty file or leftovers of the old
     content.

@@ -36,9 +36,9 @@ names, and would forward them back to systemd-resolved.
 
 
 class DomainRegistration:
-    """Registers the cluster's domains with systemd-resolved, and again whenever systemd-resolved has lost them.
+    """Registers the cluster's domains with systemd-resolved, and repeats that whenever the registration is lost.
 
-    That happens when the link or systemd-resolved's state files are deleted, and after `resolvectl revert`.
+    It is lost when the link or systemd-resolved's state files are deleted, and after `resolvectl revert`.
     """
 
     def __init__(self, settings: NamesSettings) -> None:
@@ -73,7 +73,8 @@ class DomainRegistration:
         if not self._link or not _RUN_DIR.exists():
             return False
 
-        # Reading this file is cheaper than running resolvectl. If its format changes, we only register too often.
+        # Reading this file is cheaper than running resolvectl. Its format is private, but a change would be harmless:
+        # the domains would only be registered again at each check.
         try:
             state_of_link = (_RUN_DIR / "netif" / str(socket.if_nametoindex(self._link))).read_text()
         except OSError:
@@ -82,7 +83,9 @@ class DomainRegistration:
         return not registered_values.issuperset((self._address, *_DOMAINS))
 
     async def _register(self) -> str:
-        """Register the domains, and return an error message, or "" on success. Does nothing if resolved is inactive."""
+        """Register the domains. Return an error message, or "" on success. Does nothing if systemd-resolved is
+        inactive.
+        """
         command = ("timeout", "10", "sh", "-c", _REGISTER_SCRIPT, "sh", self._link, self._address, *_DOMAINS)
         process = await asyncio.create_subprocess_exec(*command, stderr=asyncio.subprocess.PIPE)
         _, stderr = await process.communicate()

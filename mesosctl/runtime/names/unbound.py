@@ -1,8 +1,8 @@
 """Runs unbound as the DNS server for the cluster's own names, and keeps its records up to date.
 
-unbound answers from local data, and listens on a loopback address. Its only client is the DNS forwarder of mesos-names,
-the service to which this module belongs. Small updates are sent over unbound's control socket. Large ones rewrite its
-configuration and reload it.
+This is part of mesos-names, the cluster's DNS service. unbound answers from local data, and listens on a loopback
+address. Its only client is the service's DNS forwarder. Small updates are sent over unbound's control socket. For a
+large update, the configuration file is rewritten and reloaded.
 
 `Records` maps each DNS name to the set of its records, such as `A 192.0.2.1`.
 """
@@ -130,9 +130,10 @@ class Unbound:
     async def _update_incrementally(self, records: Records) -> None:
         """Send unbound only the differences between its current records and `records`.
 
-        unbound cannot remove one record of a name, only all of them. A name that loses a record is therefore removed
-        and added again. In between, a client must not be told that the name does not exist. So its new records are
-        first put into the view called "changing", an overlay that unbound consults before its main data.
+        unbound cannot remove a single record of a name, only the whole name. So a name that loses a record is removed
+        and added again. Between these two steps, clients must not be told that the name does not exist. To prevent
+        that, the name's new records are first put into an unbound "view" called "changing". The view is an overlay that
+        unbound consults before its main data.
         """
         old = self._records
         # The records of an unchanged app are usually the same objects as before, so `is` skips most names cheaply.
