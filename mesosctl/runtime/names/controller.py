@@ -177,9 +177,9 @@ class NamesController:
         An app's records are cached, and built again only if the app, the host addresses or the settings have changed.
         """
         feed, known, settings = self._feed, self._feed.known, self._settings
-        basis = (known.hosts, settings, feed.unresolved)
-        if basis != self._records_basis:
-            self._records_basis, self._records_by_app = basis, {}
+        inputs = (known.hosts, settings, feed.unresolved)
+        if inputs != self._records_basis:
+            self._records_basis, self._records_by_app = inputs, {}
             # The feed resolves every host that `feed.address_of` was asked about. Make it forget them, since some may
             # no longer be needed. Rebuilding all records below registers the needed hosts again.
             feed.forget_hosts()

@@ -126,12 +126,14 @@ def _keep_routable_servers(conf: ResolvConf) -> ResolvConf:
 def _read_docker_settings(settings: NamesSettings) -> tuple[ResolvConf, str]:
     """Return the DNS settings for containers in Docker's daemon.json, and the name of the default bridge."""
     try:
-        engine = json.loads(_read(settings.docker_settings) or "{}")
-        servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
+        daemon_json = json.loads(_read(settings.docker_settings) or "{}")
+        servers, search, options = (
+            tuple(map(str, daemon_json.get(key) or ())) for key in ("dns", "dns-search", "dns-opts")
+        )
     except (ValueError, AttributeError, TypeError):
         return ResolvConf(), _DEFAULT_BRIDGE
     conf = ResolvConf(tuple(_parse_addresses(servers, settings.address)), search, options)
-    return conf, str(engine.get("bridge") or _DEFAULT_BRIDGE)
+    return conf, str(daemon_json.get("bridge") or _DEFAULT_BRIDGE)
 
 
 def read_host(settings: NamesSettings) -> HostDns:
@@ -147,7 +149,7 @@ def read_host(settings: NamesSettings) -> HostDns:
     candidates = map(_keep_routable_servers, (host, *uplinks))
     inherited = next((conf for conf in candidates if conf.servers), _keep_routable_servers(host))
 
-    engine, default_bridge = _read_docker_settings(settings)
+    docker, default_bridge = _read_docker_settings(settings)
     bridges: list[routing.KernelRoute] = []
     for route in routing.read_table():
         if not route.is_direct:
@@ -159,11 +161,11 @@ def read_host(settings: NamesSettings) -> HostDns:
         # Without any server, the C libraries use 127.0.0.1.
         host=host._replace(servers=host.servers or ("127.0.0.1",)),
         bridge=ResolvConf(
-            servers=engine.servers or inherited.servers,
-            search=engine.search or inherited.search,
-            options=engine.options or inherited.options,
+            servers=docker.servers or inherited.servers,
+            search=docker.search or inherited.search,
+            options=docker.options or inherited.options,
         ),
-        engine_has_servers=bool(engine.servers),
+        engine_has_servers=bool(docker.servers),
         bridge_networks=tuple(sorted(str(route.network) for route in bridges)),
         knows_default_bridge=any(route.device == default_bridge for route in bridges),
     )
