@@ -1,9 +1,10 @@
 """The handler of `/v2/verdict` in Marathon's REST API, which does a dry run of a change.
 
 The client sends definitions of apps, pods, groups and jobs. They go through the same checks as a real change
-(`admission.py` and `job_admission.py`), but nothing is stored. The response, the "verdict", says what would change, and
-lists all refusals and warnings. `mesosctl/shared/marathon_model/answers/verdict.py` defines the request and the
-response.
+(`admission.py` and `job_admission.py`), but nothing is stored. A `ChangeReview` collects what would change, and all
+refusals and warnings. These make up the response, which is called the "verdict".
+
+`mesosctl/shared/marathon_model/answers/verdict.py` defines the request and the response.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ from mesosctl.shared.marathon_model.review import ChangeReview
 from mesosctl.shared.marathon_model.single_instance import warn_of_lost_host, warn_of_second_copy
 
 MAX_REQUESTS = 5000
-"""The most groups, pods and jobs in one dry run. Each of them is as much work as a real request."""
+"""The limit on the groups, pods and jobs in one dry run. Each costs as much as a real API request."""
 
 
 class VerdictRoutes:
@@ -64,8 +65,9 @@ class VerdictRoutes:
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
 
-        The change is split into the requests that would really make it. Each request starts from the tree of groups
-        that the previous request has produced. Then the warnings that depend on the cluster's present state are added.
+        To carry out the change, a client would send several API requests. These requests are simulated in order, and
+        each starts from the tree of groups that the previous request has produced. Afterwards, the warnings that depend
+        on the cluster's current state are added.
         """
         admission = TreeAdmission(self._context, request, force=change.force)
         old_root = new_root = self._context.marathon.root
@@ -101,9 +103,10 @@ class VerdictRoutes:
                 review.warnings.append(warn_of_second_copy(id, hosts))
 
     def _find_awaited_hosts(self, app_id: str) -> set[str]:
-        """Return the unreachable hosts whose tasks Marathon waits for forever, instead of replacing them.
+        """Return the unreachable hosts on which the app has a task that Marathon will never replace by itself.
 
-        An instance with a volume is ignored. Its next task starts on the same agent, so there can be no second copy.
+        Marathon waits for such a task forever, because the app's `unreachableStrategy` is "disabled". An instance with
+        a volume is ignored: its next task starts on the same agent, so there can be no second copy.
         """
         marathon, hosts = self._context.marathon, set()
         for instance in marathon.instances(app_id):
@@ -117,7 +120,9 @@ class VerdictRoutes:
         return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))
 
     def _describe_cluster_services(self) -> ClusterServices:
-        """Return what the review must know about the cluster: its ingress (load balancer), DNS names and kind of
+        """Return what the review must know about the cluster.
+
+        That is the settings of its ingress (load balancer), whether it serves DNS names, and whether it runs Apache
         Mesos.
         """
         marathon = self._context.marathon

@@ -1,10 +1,10 @@
 """Builds the JSON in which Marathon's REST API shows apps and their tasks.
 
 An app's JSON is its definition, plus optional parts about its current state, such as task counts or the tasks
-themselves. A client asks for these parts with the query parameter `embed`; the constants below are their names.
+themselves. A client asks for these parts with the query parameter `embed`. The constants below are the parts' names.
 
-A "condition" is Marathon's word for the state of an instance. `format_version` formats any timestamp, since a version
-in Marathon is the time of a change.
+A "condition" is Marathon's word for the state of an instance. Marathon's versions are timestamps, so `format_version`
+is used here to format any time.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ _STATES = {
 def parse_embeds(values: Collection[str]) -> set[str]:
     """Return the optional parts that these values of `?embed=` ask for, including the parts that they imply.
 
-    A value may have any of `_PREFIXES`, as in `apps.tasks`, or none.
+    A value may begin with one of `_PREFIXES`, so `apps.tasks` and `tasks` mean the same.
     """
     embedded: set[str] = set()
     for name in values:
@@ -67,8 +67,8 @@ def parse_embeds(values: Collection[str]) -> set[str]:
 def is_listed_as_task(instance: Instance) -> bool:
     """Return whether the API lists this instance among the tasks of apps.
 
-    Instances of pods are never listed. An instance that has reserved resources, as for a persistent volume, is listed
-    even without a task.
+    Instances of pods are never listed. An instance with a reservation, such as a persistent volume, is listed even if
+    it has no task.
     """
     if isinstance(instance.app, Pod) or instance.agent is None:
         return False
@@ -83,7 +83,7 @@ def list_visible_instances(marathon: Marathon, app_id: str | None = None) -> lis
 def render_app(context: Context, app: App, embed: Collection[str]) -> Json:
     """Return an app's definition as JSON, with the optional parts that `embed` lists.
 
-    If the app has many tasks, their list is lazy: it is only rendered while the response is encoded.
+    If the app has many tasks, they are returned as a lazy list, and are rendered only while the response is encoded.
     """
     marathon = context.marathon
     view = app_json(app)

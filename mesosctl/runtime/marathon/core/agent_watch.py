@@ -23,13 +23,16 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.offers import Offer
 
 ASK_SECONDS = 4.0
-"""The interval at which Marathon asks the master again about tasks for which it has no status yet."""
+"""While the master has sent no status for some tasks, Marathon asks about them again at this interval."""
 _ROUNDS_BEFORE_ABSENT = 2
-"""How many repeated requests may go unanswered before an agent is absent. Agents need time to find a new leader."""
-_BATCH_SECONDS = 0.5
-"""For how long agent descriptions are collected before they are applied together.
+"""An agent counts as absent only after more than this many repeated requests about its tasks.
 
-The master describes all agents after a failover, and each batch requires a pass over all instances.
+Agents need some time to find the new leading master.
+"""
+_BATCH_SECONDS = 0.5
+"""For how long the master's descriptions of agents are collected before they are applied together.
+
+Applying them takes a pass over all instances, and after a failover the master describes every agent.
 """
 
 
@@ -41,21 +44,23 @@ class AgentWatch:
         self._effects = effects
         self._instances = instances
         self._reachability = sight
-        """Tests whether Marathon can reach a host, by connecting to its agent's port. It is told these ports."""
+        """Tests whether Marathon can reach a host, by connecting to its agent. This class tells it the agents'
+        ports.
+        """
 
         self._unanswered: dict[str, str | None] = {}
-        """The ids of the tasks for which the current master has sent no status yet, each with its agent's id."""
+        """The tasks for which the current master has sent no status yet. Maps each task's id to its agent's id."""
         self._rounds = 0
         """How often the current master has been asked again about the unanswered tasks."""
         self._informed_at: float | None = None
-        """When Marathon subscribed, or when it last got an answer about an unanswered task. None while disconnected."""
+        """When Marathon subscribed or, if later, when an unanswered task last got its status. None while
+        disconnected.
+        """
         self._timer: Timer | None = None
         self._pending_descriptions: dict[str, AgentInfo] = {}
         """The agent descriptions that wait to be applied to the instances, by agent id."""
         self._superseded_agent_ids: set[str] = set()
-        """The ids of superseded agents: each is unreachable and has volumes, and its host now makes offers under a new
-        id.
-        """
+        """The ids of unreachable agents with volumes whose host now makes offers under a new agent id."""
 
     def on_connected(self) -> None:
         """Start waiting for a status of every task, now that Marathon has subscribed to a master."""
@@ -78,7 +83,11 @@ class AgentWatch:
             self._informed_at = self._clock.monotonic()
 
     def seconds_in_sight(self, instance: Instance) -> float:
-        """Return for how long, at least, Marathon has been able to receive status updates of the instance's tasks."""
+        """Return a lower bound on how long Marathon has been able to receive status updates of the instance's tasks.
+
+        The result is 0 while Marathon is disconnected, and until the current master has sent a status for each of these
+        tasks.
+        """
         if self._informed_at is None or any(task.id in self._unanswered for task in instance.tasks):
             return 0.0
         return self._clock.monotonic() - self._informed_at
@@ -93,7 +102,7 @@ class AgentWatch:
             if offer.url:
                 self._reachability.note_port(offer.agent_id.value, offer.url.address.port)
 
-        # The stranded instances are those that are unreachable and have a reservation, such as a volume.
+        # `stranded` has the instances that are unreachable and have a reservation, such as a volume.
         unreachable_agents = [instance.agent for instance in self._instances.stranded.values() if instance.agent]
         agent_ids_by_host = {offer.hostname: offer.agent_id.value for offer in offers} if unreachable_agents else {}
 
@@ -109,7 +118,7 @@ class AgentWatch:
         return instance.agent is not None and instance.agent.id in self._superseded_agent_ids
 
     def on_agent_described(self, agent_id: str, info: AgentInfo) -> None:
-        """Take the master's description of an agent, and schedule an update of the instances on that agent."""
+        """Remember the master's description of an agent, and schedule an update of the instances on that agent."""
         if not self._pending_descriptions:
             self._clock.after(_BATCH_SECONDS, self._update_instances)
         self._pending_descriptions[agent_id] = info
@@ -129,7 +138,8 @@ class AgentWatch:
     def _update_instances(self) -> None:
         """Apply the collected agent descriptions to all instances.
 
-        An instance whose volumes are being moved has a `spare`, a reservation on a second agent, which is updated too.
+        While an instance's volumes are being moved, it also has a `spare`: a reservation on a second agent. That
+        agent's description is applied too.
         """
         changed = []
         for instance in self._instances.all():

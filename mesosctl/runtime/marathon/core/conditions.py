@@ -35,9 +35,9 @@ _MAY_STILL_RUN_REASONS = frozenset(
         _Reason.REASON_RECONCILIATION,
     }
 )
-"""The reasons for TASK_LOST with which the agent may still be running the task."""
+"""If TASK_LOST has one of these reasons, the agent may still be running the task."""
 _NEVER_RAN_REASONS = frozenset({_Reason.REASON_INVALID_OFFERS, _Reason.REASON_RESOURCES_UNKNOWN})
-"""The reasons for TASK_LOST which mean that the task was never started."""
+"""If TASK_LOST has one of these reasons, the task was never started."""
 
 
 def condition_of(status: TaskStatus) -> Condition:

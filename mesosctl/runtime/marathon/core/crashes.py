@@ -2,10 +2,10 @@
 
 An instance is one copy of an app, and gets a new task after each crash. A *crash* is a task that exits although it
 should run, fails to launch, or is killed as unhealthy. Consecutive crashes form a *series* (`CrashSeries`). The series
-is stored as a part of the instance, which is written after each crash anyway.
+is stored inside the instance's record. That costs no extra write, because each crash changes the record anyway.
 
-A series belongs to one `configuration` of the app. That is the `config_version`: the time of the last change to
-anything but the number of instances.
+A series belongs to one *configuration* of the app. `config_version` identifies a configuration: it is the time of the
+last change to anything but the number of instances.
 """
 
 from __future__ import annotations
@@ -24,13 +24,16 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 STABLE_SECONDS = 600.0
 """If a task has run for this long, its crash begins a new series."""
 _SETTLE_SECONDS = 10.0
-"""To count as recovered, a task must run twice as long as the last crashed one, plus this margin."""
+"""An instance has recovered once its task has run twice as long as the last crashed task, plus this margin."""
 _DOCKER_FAILED = 125
-"""The exit status of `docker run` when the Docker engine restarts. Apache Mesos reports it as the task's status."""
+"""The exit status of `docker run` if the Docker engine restarts. Apache Mesos reports it as the task's exit status."""
 _MAX_MESSAGE_CHARACTERS = 300
 """How much of a status message is kept."""
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
-"""Finds the exit status in a status message, as both Apache's executors and ours word it. No field carries it."""
+"""Finds the exit status in the message of a task's status, because no field of the status contains it.
+
+Apache's executors and mesosctl's executors both use this wording.
+"""
 _Reason = TaskStatus.Reason
 _NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT})
 
@@ -52,7 +55,7 @@ class Crashes:
             self._series[instance.id] = instance.crashes
 
     def get_series(self, instance: Instance) -> CrashSeries | None:
-        """Return the instance's latest series of crashes, whether or not it has recovered since."""
+        """Return the instance's latest series of crashes, whether or not the instance has recovered since."""
         return self._series.get(instance.id)
 
     def on_tasks_ended(self, instance: Instance) -> None:
@@ -60,22 +63,22 @@ class Crashes:
 
         The loss or shutdown of a host is not a crash.
         """
-        # Of a pod's tasks, those that finished normally are considered last.
+        # A pod has several tasks. Blame a task that failed in preference to a task that finished normally.
         for task in sorted(instance.tasks, key=lambda task: task.condition is Condition.FINISHED):
             if task.status and (kind := _classify_crash(task, task.status)):
                 self.record_crash(instance, kind, task.status.message or task.status.state.value, task)
                 return
 
-        # This was no crash. If the instance had recovered from its series, forget the series. Otherwise the next task
-        # would count as still failing until it had also run long enough.
+        # This was no crash. If the instance had recovered from its series, forget the series now. Otherwise the
+        # instance would count as failing again until its next task had also run long enough.
         if self.find_ongoing_series(instance, instance.app, healthy=None) is None:
             self.forget(instance)
 
     def record_crash(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
         """Add a crash to the instance's series and to the app's history.
 
-        `task` is the task that crashed; the default is the instance's current one. Nothing happens if a crash of one of
-        the instance's current tasks has been counted already.
+        `task` is the task that crashed. It defaults to the instance's current task. The call is ignored if a crash of
+        any of the instance's current tasks has been counted already.
         """
         task = task or instance.task
         previous = self._series.get(instance.id)
@@ -117,11 +120,13 @@ class Crashes:
         self._series.pop(instance.id, None)
 
     def find_ongoing_series(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
-        """Return the instance's series of crashes if it has not recovered from them, otherwise None.
+        """Return the instance's series of crashes, or None if the instance has recovered or has had no crashes.
 
-        `app` is the definition that the instance runs, or will run next. An instance in a crash loop is running most of
-        the time, so a running task does not prove a recovery. In general, the instance has recovered once its current
-        task has run clearly longer than the one that crashed last.
+        `app` is the definition that the instance runs, or will run next. `healthy` is the result of its health checks,
+        if known.
+
+        An instance in a crash loop is running most of the time, so a running task does not prove a recovery. In
+        general, the current task must have run clearly longer than the last crashed task.
         """
         series = self._series.get(instance.id)
         if series is None or series.configuration != config_version(app):
@@ -131,12 +136,12 @@ class Crashes:
         if instance.task is None or instance.task.started_at is None or series.task.task_id == instance.task.id:
             return series
 
-        # A new task has started, which is proof enough after a single crash or a failed launch.
+        # A new task has started. After a single crash, or after failures to launch, that already counts as a recovery.
         if series.crashes == 1 or series.kind is CrashKind.NOT_LAUNCHED:
             return None
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
-        # Crashes with different causes are not a loop, so nothing suggests that this task will end like the last one.
+        # The last two crashes had different causes, so this is no loop, and the new task is not expected to crash.
         has_health_checks = app.checked
         if series.is_new_cause and (healthy or not has_health_checks):
             return None
@@ -188,7 +193,7 @@ def _has_lost_docker(app: RunSpec, task: InstanceTask, exit_status: int | None) 
 
 
 def _find_exceeded_mem_limit(app: RunSpec, task: InstanceTask) -> float | None:
-    """Return the task's `mem` limit if it was killed for exceeding it, otherwise None."""
+    """Return the task's `mem` limit if the task was killed for exceeding the limit, otherwise None."""
     if task.status is None or task.status.reason is not _Reason.REASON_CONTAINER_LIMITATION_MEMORY:
         return None
     if isinstance(app, Pod):
@@ -209,9 +214,10 @@ def _classify_crash(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
 
 
 def _is_dropped_by_agent(task: InstanceTask, status: TaskStatus) -> bool:
-    """Return whether the agent dropped the task before it ran, which is how Apache's agent reports an unknown user.
+    """Return whether the agent dropped the task before the task ran.
 
-    A task that the master drops does not count, because that says nothing about the app.
+    Apache's agent does this if the task's Unix user does not exist. A task that the master drops does not count,
+    because that says nothing about the app.
     """
     never_ran = task.condition in (Condition.DROPPED, Condition.GONE) and task.started_at is None
     return never_ran and status.source is TaskStatus.Source.SOURCE_AGENT

@@ -1,12 +1,20 @@
 """Plans Marathon's deployments, and tracks those in progress.
 
 Marathon keeps the definitions of all apps and pods in a tree of groups. A deployment is the list of steps that leads
-from one version of that tree to the next. `plan` orders the steps as the original Marathon does: stop the apps that
-were removed; create the new ones, without instances; then scale and restart apps, dependencies first.
+from one version of that tree to the next. `plan` orders the steps as the original Marathon does:
+
+1. Stop the apps that were removed.
+2. Create the new apps, without instances.
+3. Scale and restart apps, dependencies first.
 
 `Deployments` walks through the steps. The actions of a step begin together, and the next step begins when all of them
-are done. An app's "turn" is the step that has an action for it. After a failover, the new leader repeats all steps, and
-those that were already done finish at once. A deployment passes through these states:
+are done. It is an app's "turn" while the current step has an action for that app.
+
+A deployment launches and kills nothing itself. It only sets each app's desired state: how many instances of which
+definition. Another part, the *reconciler*, launches and kills tasks until that state is reached. So a step can be
+repeated, and progress need not be stored. A new leader repeats all steps, and the finished steps pass at once.
+
+A deployment passes through these states:
 
     added      its apps are locked while it is being stored
     step n     the apps of the step are busy until the reconciler reports each of them with `on_app_done`
@@ -15,10 +23,8 @@ those that were already done finish at once. A deployment passes through these s
 Invariants:
 
 - An app is locked by at most one deployment. A forced change cancels the other deployments first.
-- The tree holds the deployment's target from the start. Only the lock keeps an app from changing before its
-  dependencies: while an app is locked, `desired_state` is used instead of its definition in the tree.
-- A deployment launches and kills nothing itself. It only states which instances each app should have, and the
-  reconciler makes that true. So a step can be repeated, and its progress need not be stored.
+- The tree has the new definitions as soon as the deployment is added. But while an app is locked, the reconciler uses
+  `desired_state` instead of the tree. That keeps the app from changing before its dependencies.
 - The first step begins only when the deployment is stored. Otherwise tasks could be killed for a change that the next
   leader has never heard of.
 """
@@ -52,7 +58,7 @@ from mesosctl.shared.marathon_model.group import find_spec, find_touched_specs
 from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 _MAX_NAMED = 3
-"""The most apps that `AppTurn.waits_for` lists."""
+"""`AppTurn.waits_for` lists at most this many apps."""
 
 
 class DeploymentRefusedError(Exception):
@@ -60,7 +66,7 @@ class DeploymentRefusedError(Exception):
 
 
 class LockedError(DeploymentRefusedError):
-    """Deployments in progress change the same apps (409). `deployments` are their ids; `force` would cancel them."""
+    """Running deployments change the same apps (HTTP status 409). `deployments` has their ids."""
 
     def __init__(self, deployments: tuple[str, ...]) -> None:
         self.deployments = deployments
@@ -68,11 +74,11 @@ class LockedError(DeploymentRefusedError):
 
 
 class TooManyDeploymentsError(DeploymentRefusedError):
-    """`--max_running_deployments` are in progress (403)."""
+    """The limit `--max_running_deployments` is reached (HTTP status 403)."""
 
 
 class UnknownDeploymentError(DeploymentRefusedError):
-    """There is no deployment with that id (404)."""
+    """There is no deployment with the given id (HTTP status 404)."""
 
 
 def plan(
@@ -85,8 +91,8 @@ def plan(
 ) -> Deployment:
     """Return the deployment that leads from the tree `original` to the tree `target`.
 
-    `stale` tells whether an app still has instances that run another configuration than the given definition. `kills`
-    maps app ids to the ids of instances that are to be killed first.
+    `stale(spec)` tells whether the app still has instances whose configuration differs from `spec`. `kills` maps app
+    ids to the ids of instances that are to be killed first.
     """
     before, after = collect_run_specs(original), collect_run_specs(target)
     steps = [
@@ -124,7 +130,7 @@ def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[
         return "ScaleApplication"
     if before == after:
         return None
-    # A cancelled upgrade can leave instances of another configuration (`stale`). Mere scaling would keep them.
+    # A cancelled upgrade can leave instances of another configuration behind. Only a restart replaces them.
     if config_version(before) != config_version(after) or stale(after):
         return "RestartApplication"
     return "ScaleApplication" if before.instances != after.instances else None
@@ -133,8 +139,8 @@ def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[
 def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
     """Return the tree `root` with the changes of a deployment undone.
 
-    Groups that the deployment created are removed if they are empty. Volumes that it enlarged or added are kept.
-    `existing` returns the sizes of the volumes that an app's instances have.
+    Groups that the deployment created are removed if they are empty. Volumes that the deployment enlarged or added are
+    kept. `get_volume_sizes` returns the sizes of the volumes that an app's instances have now.
     """
     before = collect_run_specs(deployment.original)
 
@@ -146,8 +152,8 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
     # Revert only this deployment's apps. Restoring its whole original tree would undo later changes to other apps.
     for app_id in deployment.affected:
         earlier, present = before.get(app_id), find_spec(root, app_id)
-        # A resident app has persistent volumes. They cannot shrink or be dropped, so the earlier definition could be
-        # refused unless it gets the present volumes.
+        # A resident app has persistent volumes, which cannot shrink or be dropped. So the earlier definition gets the
+        # present volumes. Otherwise it could be refused.
         if earlier and present and present.resident:
             earlier = with_kept_volumes(earlier, present, existing(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
@@ -166,7 +172,7 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
 
 
 class AppTurn(NamedTuple):
-    """An app's part in a deployment."""
+    """The deployment that locks an app, and what the app is waiting for in it."""
 
     deployment: Deployment
     previous_version: str | None
@@ -187,22 +193,26 @@ class _Run:
         self.busy: set[str] = set()
         """The ids of the apps in the current step that are not done yet."""
         self.before = _find_specs(deployment.original, self.affected)
-        """The definitions of the affected apps before the deployment, by id. `after` has those of its target."""
+        """The definitions of the affected apps before the deployment, by id."""
         self.after = _find_specs(deployment.target, self.affected)
+        """The definitions of the affected apps after the deployment, by id."""
         self.begun: dict[str, str] = {}
         """The name of the latest action that has begun for each app, by app id."""
 
 
 def _find_specs(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
-    """Return the definitions of those of the given apps and pods that exist in the tree, by id."""
+    """Return the definitions of the given apps and pods, by id. Ids that are not in the tree are left out."""
     return {id: spec for id in ids if (spec := find_spec(root, id)) is not None}
 
 
 class Deployments:
     """The deployments in progress: which apps they lock, and the desired state of each locked app.
 
-    There are three callbacks. `changed` is called with the id of an app whose desired state has changed, `stopped` with
-    the id of an app that was removed, and `finished` with a deployment that has succeeded.
+    The constructor takes three callbacks:
+
+    - `changed(app_id)` is called when an app's desired state has changed.
+    - `stopped(app_id)` is called when an app has been removed.
+    - `finished(deployment)` is called when a deployment has succeeded.
     """
 
     def __init__(
@@ -241,7 +251,7 @@ class Deployments:
         return tuple(dict.fromkeys(self._lock_holders[id].deployment.id for id in app_ids if id in self._lock_holders))
 
     def find_turn(self, app_id: str) -> AppTurn | None:
-        """Return the app's part in the deployment that locks it, or None if it is not locked."""
+        """Return the deployment that locks the app and what the app waits for, or None if the app is not locked."""
         run = self._lock_holders.get(app_id)
         if run is None:
             return None
@@ -276,7 +286,7 @@ class Deployments:
         self._end_run(run)
 
     def desired_state(self, app_id: str) -> DesiredState | None:
-        """Return the app's desired state in the current step of the deployment that locks it, or None if none does."""
+        """Return the app's desired state in the current step of its deployment, or None if the app is not locked."""
         run = self._lock_holders.get(app_id)
         if run is None:
             return None
@@ -296,9 +306,8 @@ class Deployments:
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
 
-        # This is a new app whose turn to be scaled up has not come. It gets no instance before its dependencies are up.
-        # After a failover it may already have some instances, and repeating the first steps must not kill them
-        # (`keep`).
+        # This is a new app, and its turn to be scaled up has not come. It gets no instance before its dependencies are
+        # up. But a previous leader may already have started some. `keep` protects those instances from being killed.
         return DesiredState(_pick_existing_spec(before, after), 0, keep=True)
 
     def on_app_done(self, app_id: str) -> None:
@@ -338,7 +347,8 @@ class Deployments:
         for app_id in run.affected:
             if self._lock_holders.get(app_id) is run:
                 del self._lock_holders[app_id]
-                # After a cancellation the app may differ from the tree, and would stay so until the periodic check.
+                # After a cancellation, the app's instances may not match the tree. Have them reconciled now, and not
+                # only at the next periodic check.
                 self._changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
 
@@ -347,11 +357,13 @@ class Deployments:
 
 
 def _compute_state_before_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
-    """Return the desired state of an existing app whose step has not begun.
+    """Return the desired state of an existing app whose turn has not come.
 
-    The app keeps its instances, but gets no new ones that the deployment would only take away again. In a rollback,
-    `before` is the failed release, which may never have reached this app. So any instance that is launched meanwhile
-    gets the older definition, `after`.
+    The app keeps its instances (`keep`). It gets no new instances that the deployment would only kill again.
+
+    An instance that must be launched meanwhile normally gets the definition `before`. In a rollback, however, `before`
+    is the version that is being undone, and this app may never have run it. So the instance gets the older definition,
+    `after`.
     """
     if after is None:
         return DesiredState(before, 0, keep=True)
@@ -360,7 +372,7 @@ def _compute_state_before_turn(before: RunSpec, after: RunSpec | None) -> Desire
 
 
 def _pick_existing_spec(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
-    """Return the definition after the deployment or, if the app is being removed, the one before."""
+    """Return the definition after the deployment. If the app is being removed, return its last definition."""
     spec = after or before
     assert spec is not None
     return spec

@@ -1,20 +1,11 @@
 """Works out the status of an app or a pod (running, failing, waiting and so on) and the cause of that status.
 
-This is the only place where a `Diagnosis` is computed. Commands, the web UI and metrics only display it. `Diagnoser`
-reads it from the other parts of Marathon's core: crashes, declined offers, health checks and the current deployment.
+The result is a `Diagnosis`, which commands, the web UI and metrics display. `Diagnoser` computes it from the state of
+Marathon's core: crashes, declined offers, health checks and the current deployment.
 
-Words used here:
-
-    fallback   an unreachable instance that Marathon has replaced, but remembers because it may still be serving
-    active     an instance that should run, and is not a fallback
-    new, old   an instance is new if it runs the app's current configuration, and old otherwise
-    obstacle   the reason why an instance cannot be launched
-    absent     an agent that has not registered with the new master since a failover
-    held       kept stopped on purpose, as during a backup
-    turn       an app's part in the deployment that locks it
-    symptom    something that is wrong with an app, with how long it has lasted
-    unserved   running, but clients cannot reach it at its URL or its virtual IP address (VIP)
-    checked    `app.checked` means that the app has health checks
+An instance is *new* if it runs the app's current configuration, and *old* otherwise. A *fallback* is an unreachable
+instance that Marathon has replaced, but remembers because it may still be serving. The *active* instances are all
+those that should run, without the fallbacks.
 """
 
 from __future__ import annotations
@@ -83,7 +74,7 @@ class _Failing(NamedTuple):
 
 
 class _Unplaced(NamedTuple):
-    """What is known about an app's instances that wait for an agent to run on."""
+    """What is known about an app's instances that wait for an agent to run on. `obstacle` is the reason."""
 
     obstacle: Obstacle
     details: WaitingInstances
@@ -100,9 +91,11 @@ class _NextStep(NamedTuple):
 class Diagnoser:
     """Computes the diagnosis of an app from the current state of Marathon's core.
 
-    Three callbacks answer questions about an instance. `definition` returns the definition that it will run at its next
-    launch. `ready` tells whether a deployment counts it as ready. `may_serve` tells whether clients may still be sent
-    to it while it is unreachable.
+    Three callbacks answer questions about an instance:
+
+    - `definition` returns the definition that the instance will run at its next launch.
+    - `ready` tells whether a deployment counts the instance as ready.
+    - `may_serve` tells whether clients may still be sent to the instance while it is unreachable.
     """
 
     def __init__(
@@ -139,9 +132,12 @@ class Diagnoser:
     ) -> Diagnosis:
         """Return the app's status, its cause, and the details behind them.
 
-        `turn` is the app's part in a deployment, if one locks it. `connected` tells whether Marathon is connected to a
-        master. If several problems exist, the status reports the first of these: crashes, instances that cannot be
-        placed, absent agents, failing health checks.
+        `turn` describes the deployment that is changing the app, if there is one. `connected` tells whether Marathon is
+        connected to a master. `urls` says whether the load balancer serves each of the app's URLs.
+
+        If there are several problems, the status reports the first in this order: crashes, instances that cannot be
+        placed, absent agents, failing health checks. An agent is "absent" if it has not registered with the new master
+        since a failover.
         """
         instances = self._instances.list_by_app(app.id)
         active = [instance for instance in instances if instance.goal is Goal.RUNNING and not is_fallback(instance)]
@@ -167,6 +163,7 @@ class Diagnoser:
         else:
             cause = _diagnose_without_problems(counts, urls, is_deploying=bool(turn))
 
+        # The app is "unserved" if it runs, but no task listens on the port behind one of its virtual IP addresses.
         if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.find_dead_vip(app)):
             cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
         if cause.status is AppStatus.SUSPENDED and app.labels.get(SUSPENDED) == BY_RESTORE:
@@ -187,11 +184,13 @@ class Diagnoser:
             replaced=self._list_replaced(app, instances),
         )
 
+        # A symptom is something that is wrong with the app, together with how long it has lasted.
         symptoms = self._symptoms.measure(
             app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected
         )
         if turn is None:
             return _replace(diagnosis, symptoms=symptoms)
+        # The deployment is stuck if one of the symptoms has lasted too long.
         is_stuck = find_release_failure(symptoms, since=turn.deployment.version) is not None
         progress = self._measure_progress(app, turn, active, failing, waiting)
         return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
@@ -219,7 +218,7 @@ class Diagnoser:
         failing: _Failing | None,
         waiting: _Unplaced | None,
     ) -> DeploymentProgress:
-        """Return how far the deployment has got with this app, and what it is waiting for."""
+        """Return how far the deployment has got with this app, and what the deployment is waiting for."""
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
@@ -235,6 +234,7 @@ class Diagnoser:
         else:
             step = self._find_next_step(app, pending)
 
+        # `app.checked` means that the app has health checks.
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
         goal_word = "healthy" if app.checked else "running"
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
@@ -279,13 +279,15 @@ class Diagnoser:
         if leaving and not pending:
             noun = "instance" if leaving == 1 else "instances"
             return _NextStep(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
-        # An instance with volumes is lacking if its reserved resources must first grow to fit the new definition.
+        # An instance with volumes cannot be replaced until its reserved resources have grown to fit the new definition.
         if any(self._launcher.resizer.is_lacking(instance) for instance in instances if instance.task):
             return _NextStep(WaitsFor.LAUNCH, "reserving more resources")
         return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _count_instances(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
-        """Count the app's desired, running, healthy and old instances. Only new ones count as running or healthy."""
+        """Count the app's desired, running, healthy and old instances. Only new instances count as running or
+        healthy.
+        """
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         running = [instance for instance in new if self._is_running(instance)]
@@ -295,10 +297,10 @@ class Diagnoser:
         )
 
     def _diagnose_crashes(self, current_app: RunSpec, active: Sequence[Instance]) -> _Failing | None:
-        """Summarize the crashes from which active instances have not recovered. Return None if there are none.
+        """Summarize the crashes that active instances have not recovered from. Return None if there are none.
 
-        `current_app` is the app's current definition. If instances of that configuration crash, the crashes of old
-        instances are ignored. A "series" is the consecutive crashes of one instance.
+        `current_app` is the app's current definition. If any new instance crashes, the crashes of old instances are
+        ignored. A "series" is the consecutive crashes of one instance.
         """
         ongoing_series, backoff_seconds = [], 0.0
         for instance in active:
@@ -344,15 +346,16 @@ class Diagnoser:
     ) -> _Unplaced | None:
         """Explain why instances are still in the launch queue or are unreachable. Return None if there are none.
 
-        A queued instance is not reported while it is merely starting, that is, during its backoff or while an offer can
-        still be expected. It is always reported if Marathon itself refuses to launch it.
+        A queued instance is not reported while it is merely starting: during its backoff, or while an offer can still
+        be expected. But if Marathon itself refuses to launch the instance, it is always reported.
         """
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined = self._launcher.list_declined_offers(app.id)
-        # How long the next instance has waited for an offer. It is None during the backoff.
+        # This is None during the backoff after a crash.
         seconds_without_offer = self._launcher.seconds_ready(app.id)
         refusal = self._find_refusal_to_launch(queued) if queued else None
+        # While Marathon enlarges an instance's reservation, it expects an offer that contains the result.
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
         is_merely_starting = seconds_without_offer is None or (
             connected and expects_offer and seconds_without_offer < OFFER_WAIT_SECONDS
@@ -363,7 +366,8 @@ class Diagnoser:
             return None
 
         waiting = [*queued, *lost]
-        # Instances with volumes each wait for one particular agent. If there are none, the unreachable instances do.
+        # An instance with volumes can run only on the agent that has them, and such instances are reported first. An
+        # unreachable instance also waits for one particular agent.
         bound_to_agent = [instance for instance in waiting if instance.reservation] or lost
         hosts = _list_hosts(bound_to_agent)
         if not connected:
@@ -371,7 +375,8 @@ class Diagnoser:
         elif refusal:
             obstacle, hosts = refusal, ()
         elif reinstalled_hosts := _list_hosts(list(filter(self._agents.has_successor, bound_to_agent))):
-            # The host was reinstalled and has a new agent. Unlike an unreachable agent, it is not worth waiting for.
+            # The host was reinstalled, and has registered as a new agent. The old agent with the volume will not
+            # return.
             message = f"its volume was on {_join_names(reinstalled_hosts)}, which came back as a new agent without it"
             obstacle, hosts = Obstacle("volume", message), reinstalled_hosts
         elif bound_to_agent:
@@ -396,8 +401,8 @@ class Diagnoser:
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], obstacle: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
         fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
-        # After a change of configuration, the obstacle may lie in the new definition. So only the unreachable tasks of
-        # the current configuration can explain it.
+        # Consider only fallbacks of the current configuration. If the configuration has changed since the host was
+        # lost, the new definition may be the real obstacle.
         lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
         if not (hosts := _list_hosts(lost)):
             return obstacle
@@ -416,9 +421,9 @@ class Diagnoser:
         return obstacle._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
     def _diagnose_blocked_resizes(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
-        """Report the instances with volumes whose reservations cannot grow to fit the new definition.
+        """Report the instances with volumes whose reserved resources cannot grow to fit the new definition.
 
-        Such an instance can neither start nor be replaced. Return None if there is none.
+        Such an instance can neither start nor be replaced. Return None if there is no such instance.
         """
         resizer = self._launcher.resizer
         deployment_began_at = parse_version(turn.deployment.version) if turn else 0.0
@@ -463,13 +468,16 @@ class Diagnoser:
         return find_obstacle(spec, declined, self._instances.placement(spec), self._launcher.roles(spec))
 
     def _find_refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
-        """Return why Marathon itself refuses to launch these instances whatever the agents offer, or None."""
+        """Return why Marathon itself refuses to launch these instances, regardless of offers. Return None if it does
+        not.
+        """
         spec = self._definition(queued[0])
-        # An app is set aside if its definition is defective or causes exceptions.
+        # Marathon sets an app aside, and launches nothing for it, if its definition is defective or causes exceptions.
         if reason := self._launcher.set_aside_reason(spec):
             return Obstacle("set-aside", reason)
         if problem := self._launcher.find_secret_problem(spec):
             return Obstacle("secret", problem)
+        # A client can hold an instance stopped on purpose, for example during a backup.
         if hold := next((instance.hold for instance in queued if instance.hold), None):
             return Obstacle("held", f"it is held stopped for {hold.reason}")
         return None
@@ -490,7 +498,7 @@ class Diagnoser:
 
 
 def _diagnose_without_problems(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:
-    """Return the status of an app none of whose instances is crashing, waiting or unhealthy."""
+    """Return the status of an app that has no crashing, waiting or unhealthy instances."""
     if is_deploying:
         return _Cause(AppStatus.DEPLOYING)
     if not counts.desired:
@@ -517,8 +525,8 @@ def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int, *, is_mixed
 def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined: Sequence[DeclinedOffer]) -> Obstacle:
     """Return the obstacle for instances that each wait for one particular agent.
 
-    Such an instance either has a volume on that agent, or has an unreachable task there. `instance` is one of them, and
-    `hosts` are the hosts of all.
+    Such an instance has either a volume or an unreachable task on that agent. `instance` is one of these instances, and
+    stands for all. `hosts` has the hosts of all of them.
     """
     does_or_do, is_or_are = ("does", "is") if len(hosts) == 1 else ("do", "are")
     if not instance.reservation:
@@ -530,7 +538,7 @@ def _explain_wait_for_agents(instance: Instance, hosts: Sequence[str], declined:
     elif any(declined_offer.offer.agent.host in hosts for declined_offer in declined):
         why = f"{does_or_do} not offer it"
     else:
-        # Without a task there, Marathon gets no news of the agent other than its offers.
+        # Marathon has no task on this agent and gets no offers from it, so it cannot tell whether the agent is up.
         why = f"{is_or_are} unreachable or {does_or_do} not offer it"
     return Obstacle("volume", f"its volume is on {_join_names(hosts)}, which {why}")
 
@@ -549,7 +557,7 @@ def _join_names(names: Sequence[str]) -> str:
 
 
 def format_duration(elapsed: int) -> str:
-    """Format seconds for people, in the largest unit of which there are at least two, such as "5 min"."""
+    """Format seconds for people, such as "5 min". A larger unit is used once the number would be at least 2."""
     for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
         if elapsed >= 2 * size:
             return f"{elapsed // size} {unit}"

@@ -1,9 +1,9 @@
 """The interface through which Marathon's core acts on the outside world.
 
 The core does no I/O. It calls `MarathonEffects` to send calls to the Mesos master, to store changes of its state, to
-publish events, and to probe tasks over the network. This module also defines the values that those calls take: the
-kinds of `StateChange`, and `Probe` with its `ProbeResult`. `mesosctl.runtime.marathon.effects` implements the
-interface.
+publish events, and to probe tasks over the network. `mesosctl.runtime.marathon.effects` implements the interface.
+
+This module also defines the arguments of those methods: the kinds of `StateChange`, and `Probe` with its `ProbeResult`.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ from mesosctl.shared.marathon_model import Group
 
 
 class RootChanged(msgspec.Struct, frozen=True):
-    """The tree of groups, which holds all app definitions, has changed.
+    """The tree of groups, which holds all app definitions, has changed from `old` to `new`.
 
-    Each definition in `new` whose version is not in `old` is stored under that version.
+    The store keeps earlier versions of definitions. It adds each version that is in `new` but not in `old`.
     """
 
     old: Group
@@ -111,7 +111,7 @@ class Probe(msgspec.Struct, frozen=True):
     purpose: Purpose
     task_id: str
     number: int
-    """The index of the check in the app's list of checks or, when a port is probed, the index of that port."""
+    """The index of the check in the app's list of checks. For a PORT probe, it is the index of the port."""
     protocol: str
     host: str
     port: int
@@ -145,8 +145,8 @@ class ProbeResult(msgspec.Struct, frozen=True):
 class MarathonEffects(Protocol):
     """Everything that the core can do to the rest of the world.
 
-    All methods return at once. None of them calls back into the core before it returns, except that `persist` may call
-    `then`.
+    All methods return at once. They never call back into the core before they return, with one exception: `persist` may
+    call `then` immediately.
     """
 
     def accept(self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float) -> None: ...
@@ -172,7 +172,7 @@ class MarathonEffects(Protocol):
         """Check that the changes are small enough to be stored, and raise ValidationError if they are not."""
 
     def persist(self, changes: Sequence[StateChange], then: Callable[[], None]) -> None:
-        """Store these changes atomically, after those of earlier calls, and call `then` once they are stored."""
+        """Store these changes atomically, and call `then` once they are stored. Calls take effect in their order."""
 
     def publish(self, event: dict[str, Any]) -> None:
         """Send an event to the event bus.

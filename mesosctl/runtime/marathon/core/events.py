@@ -1,10 +1,10 @@
 """Builds the events that Marathon publishes on its event bus.
 
-Most functions are named after the event that they return, and its fields follow docs/event-bus.md of the original
+Most functions are named after the event that they return. The events' fields follow docs/event-bus.md of the original
 Marathon. The caller adds the time with `add_timestamp` before it publishes an event.
 
-The events of a deployment contain its plan, in which `original` and `target` are still `Group` objects. The bus
-(`event_bus.py`) converts them with `group_json`, or omits them for subscribers that ask for `plan-format=light`.
+The events of a deployment contain the deployment's plan. Its `original` and `target` are still `Group` objects here.
+The bus (`event_bus.py`) converts them to JSON, or omits them for subscribers that ask for `plan-format=light`.
 """
 
 from __future__ import annotations

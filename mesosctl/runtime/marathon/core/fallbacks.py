@@ -1,16 +1,17 @@
 """Decides for how long Marathon remembers an unreachable instance of an app with the default `unreachableStrategy`.
 
-Marathon replaces such an instance at once, but its task may still be serving clients: often only the masters have lost
-contact with its agent. So the instance is kept, in the condition UnreachableInactive, as a *fallback*. The load
-balancer, DNS names and virtual IP addresses can still send clients to it. A fallback is ignored by placement
-constraints and by the capacity limits of a rolling upgrade, and nothing waits for it. An instance stops being a
-fallback when
+Marathon replaces such an instance at once. But its task may still be serving clients, because often only the masters
+have lost contact with its agent. So Marathon keeps the instance as a *fallback*, in the condition UnreachableInactive.
+The load balancer, DNS names and virtual IP addresses can still send clients to a fallback. Placement constraints,
+deployments and the capacity limits of a rolling upgrade ignore it.
 
-- its agent returns with the task. The app then has one instance too many, and `kill_selection` cancels the replacement;
-- the app has enough ready instances without it, which `select_expendable` decides;
-- the master reports that the task has ended or that its agent was removed;
-- its host registers as a new agent, whose tasks may be given the fallback's ports;
-- a day has passed.
+An instance stops being a fallback in these cases:
+
+- Its agent returns with the task. The app then has one instance too many, and the replacement is cancelled.
+- The app has enough ready instances without the fallback. `select_expendable` picks the fallbacks to forget.
+- The master reports that the task has ended, or that the agent was removed.
+- Its host registers as a new agent. That agent could give the fallback's ports to other tasks.
+- A day has passed.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ def select_expendable(
 ) -> list[Instance]:
     """Return the fallbacks to forget, so that at most `needed` remain.
 
-    Fallbacks that may be serving are kept first, then those of the newest configuration, and then those that became
-    unreachable most recently.
+    Fallbacks that may still be serving are kept by preference. Among equals, a newer configuration wins, and after that
+    the fallback that became unreachable most recently.
     """
     by_worth = sorted(
         fallbacks,
