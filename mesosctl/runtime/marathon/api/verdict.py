@@ -74,9 +74,9 @@ class VerdictRoutes:
         restarted_ids: set[str] = set()
 
         for edits in split_into_requests(change):
-            rehearsed = await admission.rehearse(new_root, edits, review)
-            new_root = rehearsed.root
-            restarted_ids.update(rehearsed.restarted)
+            result = await admission.rehearse(new_root, edits, review)
+            new_root = result.root
+            restarted_ids.update(result.restarted)
             await _yield_to_other_requests(request)
         await asyncio.to_thread(review.compare, old_root, new_root, restarted_ids)
 

@@ -39,11 +39,11 @@ Applying them takes a pass over all instances, and after a failover the master d
 class AgentWatch:
     """Follows the master's news about agents, and answers questions about the agent of an instance."""
 
-    def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances, sight: HostSight) -> None:
+    def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances, reachability: HostSight) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
-        self._reachability = sight
+        self._reachability = reachability
         """Tests whether Marathon can reach a host, by connecting to its agent. This class tells it the agents'
         ports.
         """

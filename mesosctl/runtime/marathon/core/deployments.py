@@ -124,19 +124,21 @@ def _make_action(name: str, spec: RunSpec) -> Action:
     return Action(name, spec.id, pod=isinstance(spec, Pod))
 
 
-def _choose_action_name(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], bool]) -> str | None:
+def _choose_action_name(
+    before: RunSpec | None, after: RunSpec, has_stale_instances: Callable[[RunSpec], bool]
+) -> str | None:
     """Return the name of the action that starts or replaces an app's instances, or None if the app needs none."""
     if before is None:
         return "ScaleApplication"
     if before == after:
         return None
     # A cancelled upgrade can leave instances of another configuration behind. Only a restart replaces them.
-    if config_version(before) != config_version(after) or stale(after):
+    if config_version(before) != config_version(after) or has_stale_instances(after):
         return "RestartApplication"
     return "ScaleApplication" if before.instances != after.instances else None
 
 
-def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
+def revert_deployment(root: Group, deployment: Deployment, get_volume_sizes: Callable[[RunSpec], VolumeSizes]) -> Group:
     """Return the tree `root` with the changes of a deployment undone.
 
     Groups that the deployment created are removed if they are empty. Volumes that the deployment enlarged or added are
@@ -155,7 +157,7 @@ def revert_deployment(root: Group, deployment: Deployment, existing: Callable[[R
         # A resident app has persistent volumes, which cannot shrink or be dropped. So the earlier definition gets the
         # present volumes. Otherwise it could be refused.
         if earlier and present and present.resident:
-            earlier = with_kept_volumes(earlier, present, existing(present))
+            earlier = with_kept_volumes(earlier, present, get_volume_sizes(present))
         root = put(root, earlier) if earlier else remove(root, app_id)
 
     # Remove the groups that the deployment created, innermost first, unless they are in use.

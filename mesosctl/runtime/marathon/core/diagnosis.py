@@ -148,9 +148,10 @@ class Diagnoser:
         unhealthy = self._diagnose_unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
-        # Crashes come first, with one exception: no instance has a task, and they wait for an agent although their
-        # backoff is over. Then the earlier crashes are not what holds the app up.
-        if failing and not (waiting and all(instance.task is None for instance in active)):
+        # Crashes normally come first. But if the app has no task at all, and is waiting for an agent, then its earlier
+        # crashes are not what holds it up.
+        is_only_waiting = waiting is not None and all(instance.task is None for instance in active)
+        if failing and not is_only_waiting:
             cause = failing.cause
         elif waiting:
             cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
@@ -225,14 +226,14 @@ class Diagnoser:
         pending = [instance for instance in new if not self._ready(instance)]
 
         if turn.waits_for:
-            step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
+            wait = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
         # `current` means that the app's current configuration crashes, and not only an old one.
         elif failing and failing.details.current:
-            step = _NextStep(WaitsFor.CRASHES, failing.cause.message)
+            wait = _NextStep(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
-            step = _NextStep(WaitsFor.PLACEMENT, waiting.obstacle.message)
+            wait = _NextStep(WaitsFor.PLACEMENT, waiting.obstacle.message)
         else:
-            step = self._find_next_step(app, pending)
+            wait = self._find_next_step(app, pending)
 
         # `app.checked` means that the app has health checks.
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
@@ -249,10 +250,10 @@ class Diagnoser:
             ready=ready_count,
             old=len(old),
             old_healthy=serving_count,
-            waits_for=step.waits_for,
-            health_error=step.health_error,
-            reason=step.reason,
-            message=f"{numbers}; {step.reason}",
+            waits_for=wait.waits_for,
+            health_error=wait.health_error,
+            reason=wait.reason,
+            message=f"{numbers}; {wait.reason}",
         )
 
     def _is_serving(self, instance: Instance) -> bool:
@@ -350,7 +351,7 @@ class Diagnoser:
         be expected. But if Marathon itself refuses to launch the instance, it is always reported.
         """
         queued = [instance for instance in active if instance.task is None]
-        lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
+        unreachable = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined = self._launcher.list_declined_offers(app.id)
         # This is None during the backoff after a crash.
         seconds_without_offer = self._launcher.seconds_ready(app.id)
@@ -362,13 +363,13 @@ class Diagnoser:
         )
         if is_merely_starting and not refusal:
             queued = []
-        if not queued and not lost:
+        if not queued and not unreachable:
             return None
 
-        waiting = [*queued, *lost]
+        waiting_instances = [*queued, *unreachable]
         # An instance with volumes can run only on the agent that has them, and such instances are reported first. An
         # unreachable instance also waits for one particular agent.
-        bound_to_agent = [instance for instance in waiting if instance.reservation] or lost
+        bound_to_agent = [instance for instance in waiting_instances if instance.reservation] or unreachable
         hosts = _list_hosts(bound_to_agent)
         if not connected:
             obstacle = Obstacle("no-master", "Marathon is not connected to a master")
@@ -389,8 +390,8 @@ class Diagnoser:
             obstacle = self._explain_lost_hosts(app, active, obstacle)
 
         details = WaitingInstances(
-            instances=len(waiting),
-            seconds=self._seconds_since(min(instance.since for instance in waiting)),
+            instances=len(waiting_instances),
+            seconds=self._seconds_since(min(instance.since for instance in waiting_instances)),
             agents=len(declined),
             hosts=obstacle.hosts or hosts,
             constraints=obstacle.constraints,
@@ -400,21 +401,23 @@ class Diagnoser:
 
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], obstacle: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
-        fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
+        all_fallbacks = filter(is_fallback, self._instances.list_by_app(app.id))
         # Consider only fallbacks of the current configuration. If the configuration has changed since the host was
         # lost, the new definition may be the real obstacle.
-        lost = [instance for instance in fallbacks if config_version(instance.app) == config_version(app)]
-        if not (hosts := _list_hosts(lost)):
+        current_fallbacks = [
+            instance for instance in all_fallbacks if config_version(instance.app) == config_version(app)
+        ]
+        if not (hosts := _list_hosts(current_fallbacks)):
             return obstacle
 
         is_or_are = "is" if len(hosts) == 1 else "are"
         message = f"it ran on {_join_names(hosts)}, which {is_or_are} unreachable"
-        if not any(instance.task and instance.task.started_at for instance in lost):
+        if not any(instance.task and instance.task.started_at for instance in current_fallbacks):
             message = f"it was sent to {_join_names(hosts)}, which {is_or_are} unreachable"
         else:
             message += "; its task may still be running there"
         # Clients are still sent to an unreachable task if no reachable instance is ready.
-        if any(map(self._may_serve, lost)) and not any(map(self._ready, filter(self._is_running, active))):
+        if any(map(self._may_serve, current_fallbacks)) and not any(map(self._ready, filter(self._is_running, active))):
             message += ", and is still used"
 
         reason = "no other agent meets its constraints" if obstacle.cause == "constraint" else obstacle.message
