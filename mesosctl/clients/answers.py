@@ -1,8 +1,11 @@
-"""The structs into which mesosctl's clients decode the JSON responses ("answers") of Marathon's REST API.
+"""The structs for the JSON responses ("answers") of Marathon's REST API.
 
-This module has the structs that only the clients use. Most of them follow Apache Marathon's API. The structs that
-mesosctl's own Marathon shares with the clients are in `shared/marathon_model/answers`. Nearly every field has a
-default, because releases of Marathon differ in what they send.
+mesosctl's clients talk both to Apache Marathon and to a compatible Marathon that is part of mesosctl. Most of these
+structs follow Apache Marathon's API. Nearly every field has a default, because releases of Marathon differ in what they
+send.
+
+Only the clients use these structs. The structs that mesosctl's Marathon also uses are in
+`shared/marathon_model/answers`.
 """
 
 from __future__ import annotations
@@ -19,13 +22,16 @@ from mesosctl.support.frozen import frozen
 Spec = dict[str, Any]
 """The definition of an app, a pod or a group. It stays JSON, so that fields of newer Marathon releases are not lost."""
 Document = dict[str, Any]
-"""The JSON of a response that is only passed on to the user, as with `-o json`. No decision depends on it."""
+"""The undecoded JSON of a response. It is only shown to the user, as with `-o json`, and no decision depends on it."""
 
 Struct = TypeVar("Struct")
 
 
 def decode_answer(document: object, kind: type[Struct], server: str) -> Struct:
-    """Convert the JSON of a response to the type `kind`. Raises MarathonError, naming `server`, if it does not fit."""
+    """Convert the JSON of a response to the type `kind`.
+
+    Raises MarathonError if the JSON does not match that type. `server` is the URL for the error message.
+    """
     try:
         return msgspec.convert(document, kind)
     except msgspec.ValidationError as error:
@@ -61,9 +67,9 @@ class AppOrPod:
 
     @property
     def spec(self) -> Spec:
-        """The definition. For an app this is the whole response, including the state fields that Marathon adds.
+        """The definition. For an app this is the whole response, so it includes status fields such as `tasks`.
 
-        `specs.definition_of` removes those fields.
+        Use `specs.definition_of` to remove the status fields.
         """
         return self.answer.spec if isinstance(self.answer, PodAnswer) else self.document
 
@@ -87,10 +93,15 @@ class InfoAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
     master_url: str | None = None
     config: MarathonConfigAnswer = msgspec.field(default=MarathonConfigAnswer(), name="marathon_config")
     setup: dict[str, Any] | None = None
-    """The JSON of a `marathon_model.Setup`. Only mesosctl's own Marathon sends it, since release 0.2."""
+    """The server settings that determine which definitions Marathon accepts, such as its role and its features.
+
+    This is the JSON of a `marathon_model.Setup`. Only mesosctl's Marathon sends it, since release 0.2.
+    """
 
 
 class ActionAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
+    """One action in a step of a deployment. Either `app` or `pod` is set."""
+
     action: str = ""
     """The kind of action, such as `StartApplication` or `ScalePod`."""
     app: str = ""
@@ -129,19 +140,21 @@ class DeploymentAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
 
 
 class QueuedSpec(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The app or pod to which an item of the launch queue belongs."""
+    """The app or pod that an item of the launch queue is waiting to launch."""
 
     id: str = ""
 
 
 class QueueDelay(_CamelCaseStruct, frozen=True, kw_only=True):
-    """The back-off after crashes, during which no instance is launched. `overdue` is true if there is no such wait."""
+    """The back-off after crashes, during which no instance is launched. `overdue` is true if no back-off is running."""
 
     time_left_seconds: float = 0.0
     overdue: bool = True
 
 
 class DeclinedOffers(_CamelCaseStruct, frozen=True, kw_only=True):
+    """How many of the `processed` offers Marathon has `declined` for one reason."""
+
     reason: str = ""
     """Why the offers were declined, as one of Marathon's NoOfferMatchReason values, such as `InsufficientMemory`."""
     declined: int = 0
@@ -206,7 +219,7 @@ class LogPart(_CamelCaseStruct, frozen=True, kw_only=True):
 
 
 class RouteAnswer(msgspec.Struct, frozen=True, kw_only=True):
-    """How the ingress, the cluster's HAProxy, is told to serve one port of an app."""
+    """The rule by which the ingress, which is the cluster's HAProxy, serves one port of an app."""
 
     index: int = 0
     """The position of that port among the app's ports."""
@@ -222,7 +235,7 @@ class RoutesAnswer(_CamelCaseStruct, frozen=True, kw_only=True):
 
     routes: tuple[RouteAnswer, ...] = ()
     problems: dict[str, tuple[str, ...]] = {}
-    """The mistakes in the ingress labels, by app id."""
+    """The errors in the Marathon labels that configure the ingress, by app id."""
     attached: bool = False
     """Whether an ingress is reading the routes from this Marathon."""
 

@@ -1,7 +1,7 @@
-"""Creates the HTTP clients of one cluster's Marathon, Mesos masters and agents, for mesosctl's commands.
+"""Creates the HTTP clients for one cluster's Marathon, Mesos masters and agents.
 
-The addresses, the CA certificates and the credentials come from the cluster's inventory (`endpoints.py`), unless the
-user has given others. Connections are made directly or through SSH.
+The addresses, the CA certificates and the credentials come from the cluster's inventory file, unless the user has given
+others on the command line. Connections are made directly or through SSH.
 """
 
 from __future__ import annotations
@@ -22,11 +22,13 @@ if TYPE_CHECKING:
 
 
 class ClusterApis:
-    """The clients of one cluster. Each is created on first use, so that a command imports only what it needs.
+    """The clients of one cluster. A client's module is imported on first use, so that commands start faster.
 
-    `url` and `login` replace Marathon's address and credentials from the inventory, and `url` may list several
-    addresses separated by commas. With `via_ssh`, all connections go through SSH to a host of the cluster. Otherwise
-    `transport.route.Routes` chooses between a direct connection and SSH.
+    `cluster` is the parsed inventory, or None if the user has none. `url` and `login` override Marathon's address and
+    credentials. `url` may list several addresses separated by commas.
+
+    With `via_ssh`, all connections are tunnelled through SSH to a host of the cluster. Otherwise `Routes` chooses
+    between a direct connection and SSH.
     """
 
     def __init__(
@@ -50,7 +52,7 @@ class ClusterApis:
 
     @property
     def login(self) -> Login | None:
-        """The credentials for Marathon: those that the user gave, or else those of the inventory."""
+        """The credentials for Marathon. The user's `login` takes precedence over the inventory."""
         if self._login or not self.cluster:
             return self._login
         from mesosctl.clients import endpoints
@@ -81,7 +83,7 @@ class ClusterApis:
         )
 
     def trash(self) -> Trash:
-        """Return a client of the agents' trash, in which they keep destroyed volumes."""
+        """Return a client for the agents' trash, where they keep the data of destroyed volumes for a while."""
         from mesosctl.clients.trash import Trash
 
         assert self.cluster
@@ -104,7 +106,8 @@ class ClusterApis:
         """Return a function that connects to the agent at a URL, with the credentials for that agent."""
         from mesosctl.clients import endpoints
 
-        # Create the cached property `_routes` now, because several threads will use it at once.
+        # Create the cached property `_routes` now. Several threads will call the returned function at once, and each
+        # might otherwise create its own.
         _ = self._routes
         return lambda url: self._connect_to_server(url, endpoints.find_agent_login(cluster, url))
 
@@ -116,10 +119,12 @@ class ClusterApis:
             return HttpServer(url, login=login, ca_file=self._ca_file)
         from mesosctl.clients import endpoints
 
-        # A secured cluster's CA is among the secrets that this machine stores (the "vault"). Fail early if they are
-        # missing.
+        # To verify a secured cluster, this machine needs the CA from its local file of the cluster's secrets (the
+        # "vault"). Fail early if that file is missing.
         if not self._ca_file:
             endpoints.require_vault(self.cluster)
+        # `dial` opens the connection. `advice` has hints for the messages of connection errors. `renew` is called if
+        # the server's certificate is not trusted.
         dial = self._routes.dial
         authorities = endpoints.get_ca_certificates(self.cluster)
         advice = {} if self._ca_file else endpoints.build_connection_advice(self.cluster)
@@ -129,11 +134,11 @@ class ClusterApis:
         )
 
     def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
-        """Return a client with newer certificates and passwords than the cluster `former` has, or None if there are
-        none.
+        """Return a new client that uses newer certificates and passwords than `stale_cluster` has, or None.
 
-        This is called when a server's certificate is not trusted. Subclasses may look for newer secrets. This class
-        does not, because it serves operations, which have already fetched the newest secrets from the hosts.
+        The HTTP client calls this when it does not trust a server's certificate, which may mean that the cluster's
+        secrets were rotated. A subclass may then look for newer secrets. This base class always returns None, because
+        its users have just fetched the newest secrets from the hosts.
         """
         return None
 

@@ -1,8 +1,13 @@
-"""Runs a command inside a task's Docker container through the Docker engine, if the task's Mesos agent cannot do that.
+"""Runs a command inside a task's Docker container by using the Docker engine directly.
 
-The engine's HTTP API is reached over SSH as root, through `docker system dial-stdio`. Unlike `docker exec`, this needs
-no terminal on the host, where sudo's prompts would mix with the command's output. One SSH connection (`_pipe`) carries
-the command's input and output, and a second one (`_control`) all other requests.
+This is the fallback for tasks whose Mesos agent cannot run such a command itself.
+
+mesosctl logs in to the host over SSH and runs `docker system dial-stdio` as root, which connects standard input and
+output to the engine's HTTP API. `docker exec` is not used, because it would need a terminal on the host, and on a
+terminal sudo's prompts would mix with the command's output.
+
+There are two SSH connections. `_pipe` carries the command's input and output, and `_control` carries all other
+requests.
 """
 
 from __future__ import annotations
@@ -26,11 +31,11 @@ if TYPE_CHECKING:
 _EXIT_CODE_WAIT_SECONDS = 30.0
 """How long to wait for the exit code after the output has ended."""
 _FRAME_HEADER = struct.Struct(">BxxxI")
-"""The header of each piece of output if there is no terminal: the number of its stream, and its length."""
+"""Without a terminal, the engine sends output in frames. This header has a frame's stream number and length."""
 _STDERR = 2
 _END_OF_HEAD = b"\r\n\r\n"
 _NOT_STARTED = b"OCI runtime exec failed"
-"""How the engine begins its report that the command could not start. It sends that as the command's output."""
+"""The start of the engine's report that the command could not be started. The report arrives as normal output."""
 _CANNOT_RUN = {
     "not found": "No such file or directory",
     "no such file": "No such file or directory",
@@ -40,13 +45,14 @@ _CANNOT_RUN = {
 
 
 class DockerSession:
-    """A command that runs in a Docker container. It implements `AttachableSession`.
+    """A command that runs in a Docker container. It implements the protocol `AttachableSession`.
 
-    `close` also closes the SSH transport that was passed in.
+    The caller calls `start`, and then reads `output` while another thread calls `feed`. `close` also closes the SSH
+    transport that was passed in.
     """
 
     def __init__(self, transport: SshTransport, host: Host, container: str, *, docker: Sequence[str]) -> None:
-        """`docker` is the command line of Docker's client on the host."""
+        """`docker` is the command that starts Docker's client on the host, as a list of words."""
         self._transport = transport
         self._host = host
         self._container = container
@@ -56,7 +62,7 @@ class DockerSession:
         self._exit_code: int | None = None
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
-        """Start the command with these environment variables. With a `size`, it gets a terminal."""
+        """Start the command with these environment variables. With a `size` in rows and columns, it gets a terminal."""
         self._program = command[0]
         self._has_terminal = size is not None
         self._control = self._transport.connect(self._host)
@@ -85,7 +91,8 @@ class DockerSession:
         Raises MesosctlError if the command could not be started.
         """
         for is_stderr, data in self._read_output_pieces():
-            # A command could print the same text itself, but one that has started has a process id.
+            # The command itself could print the same text. So also check that it has no process id, and thus never
+            # started.
             if data.startswith(_NOT_STARTED) and not self._inspect()["Pid"]:
                 raise self._make_start_error(data.decode(errors="replace").strip())
             yield is_stderr, data
@@ -94,7 +101,8 @@ class DockerSession:
     def feed(self, inputs: Iterable[Input]) -> None:
         """Pass input to the command.
 
-        An item is data, `b""` for the end of the input, or a new terminal size. None is a heartbeat, and is ignored.
+        An item of `inputs` is either data, `b""` for the end of the input, or a tuple with a new terminal size. An item
+        can also be None, a keep-alive that this kind of session does not need.
         """
         # Ignore a broken connection here. `output` reads from the same connection, and reports the failure.
         with suppress(MesosctlError):
@@ -128,7 +136,8 @@ class DockerSession:
     def _read_output_pieces(self) -> Iterator[tuple[bool, bytes]]:
         """Yield `(is_stderr, data)` for the output as it arrives.
 
-        With a terminal, the output is one raw stream. Without one, it consists of frames, each with a `_FRAME_HEADER`.
+        With a terminal, the output is one raw stream. Without a terminal, it consists of frames that each begin with a
+        `_FRAME_HEADER`.
         """
         buffered = b""
         piece = self._unread or self._pipe.read()
@@ -159,26 +168,26 @@ class DockerSession:
         return self._call_engine("GET", f"/exec/{self._exec_id}/json")
 
     def _resize(self, size: Size) -> None:
-        # The command may have just exited.
+        # Ignore errors, because the command may have just exited.
         with suppress(SessionError):
             rows, columns = size
             self._call_engine("POST", f"/exec/{self._exec_id}/resize?h={rows}&w={columns}")
 
     def _kill(self, name: str) -> None:
-        """Send the signal with this name to the command's process group, if the command is still running.
+        """Send a signal, such as "INT", to the command's process group, if the command is still running.
 
         Docker's API cannot signal a command that was started by `exec`. But the API reports the command's process id,
-        so `kill` is run on the host.
+        so this method runs `kill` on the host.
         """
         with suppress(MesosctlError):
             state = self._inspect()
             if state["Running"] and (pid := int(state["Pid"])) > 1:
                 with self._control_lock:
-                    # `upload` runs a script. This one needs no input.
+                    # `upload` runs a shell script with `chunks` as its standard input. This script needs no input.
                     self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", chunks=())
 
     def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
-        """Send a request to the engine over the second connection, and return the JSON of its response."""
+        """Send a request to the engine over the `_control` connection, and return the JSON of the response."""
         with self._control_lock:
             pipe = self._control.pipe(self._dial_command)
             pipe.write(_encode_request(method, path, body))
@@ -188,7 +197,8 @@ class DockerSession:
     def _extract_body(self, answer: bytes, errors: str) -> bytes:
         """Return the body of an HTTP response. Raises SessionError unless its status is 2xx.
 
-        `errors` is the standard error of Docker's client, which is reported if the body is empty.
+        `errors` is what `docker system dial-stdio` has written to standard error. It becomes the error's message if the
+        body is empty.
         """
         head, _, body = answer.partition(_END_OF_HEAD)
         _, _, status = head.partition(b" ")  # the head begins like `HTTP/1.0 200 OK`

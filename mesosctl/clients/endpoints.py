@@ -1,8 +1,10 @@
 """Derives the URLs, CA certificates and credentials of a cluster's Marathon, masters and agents from its inventory.
 
-`apis.py` uses them to create clients. A *secured* cluster has certificates and passwords that mesosctl manages, its
-*vault*. A cluster is *moving* while it is being changed from open to secured. `cluster.secure` is a string during that
-time, so this module compares it with `is True`.
+A cluster is either open or secured. In a secured cluster, mesosctl manages the certificates and passwords, and keeps
+them in a local file called the vault.
+
+While an open cluster is being secured, `cluster.moving` is true, and some of its services may not use TLS yet.
+`cluster.secure` is a string during that time. So `cluster.secure is True` tests that the cluster is fully secured.
 """
 
 from __future__ import annotations
@@ -42,7 +44,7 @@ def build_service_url(cluster: DeclaredCluster, host: Host, role: Role) -> str:
 
 
 def get_ca_certificates(cluster: DeclaredCluster | None) -> str:
-    """Return the PEM certificates that verify the cluster's servers, or "" if the system's CAs do."""
+    """Return the CA certificates for the cluster's servers in PEM format, or "" if the system's CAs are to be used."""
     tls = cluster.mesos.tls if cluster else None
     return (tls.ca or "") if tls else ""
 
@@ -58,12 +60,13 @@ def require_vault(cluster: DeclaredCluster) -> None:
 
 
 def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
-    """Return advice for connection failures that outdated data on this machine can cause.
+    """Return advice for the connection errors that can occur if this machine's data about the cluster are outdated.
 
-    The keys are the causes of the failures, such as `refused`.
+    Each key is the cause of an error, such as `refused`, and its value is the advice.
     """
     address_hint = "is it running on that host? If the host has a new address, `mesosctl status` updates this machine"
-    # A host has a `place` if its address was discovered, and not written in the inventory. It may have changed since.
+    # `host.place` is set if mesosctl has looked up the host's IP address, because the inventory does not state it. That
+    # stored address may be outdated.
     has_discovered_addresses = any(host.place for host in cluster.hosts)
     address_advice = {"refused": address_hint} if has_discovered_addresses else {}
     return address_advice | _advice_on_security(cluster)
@@ -80,9 +83,9 @@ def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:
 
 
 def find_login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | None:
-    """Return the credentials for the service of a role, or None if there are none to send.
+    """Return the credentials for Marathon, a master or an agent, or None if there are none to send.
 
-    For masters and agents, these are the first of the inventory's Mesos credentials.
+    Masters and agents get the first of the Mesos credentials in the inventory.
     """
     if role is Role.MARATHON:
         user, colon, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
@@ -99,21 +102,24 @@ def find_login(cluster: DeclaredCluster, role: Role = Role.MARATHON) -> Login | 
 
 
 def list_possible_logins(cluster: DeclaredCluster, url: str) -> tuple[Login | None, ...]:
-    """Return three credentials: those for Marathon, those for a master, and those for an agent at `url`."""
+    """Return the credentials for Marathon, for a master, and for the agent at `url`, in that order."""
     return find_login(cluster), find_login(cluster, Role.MASTER), find_agent_login(cluster, url)
 
 
 def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     """Return the credentials to send to the agent at a URL.
 
-    Root on the agent's host can read what is sent. So in a secured cluster, each agent gets a password that is valid
-    nowhere else. That requires a "confined" host, which has only ever had the secrets of its own agent. A host that has
-    held the servers' secrets anyway gets the common credentials.
+    Root on the agent's host can read any password that is sent to the agent. So in a secured cluster, each agent is
+    sent a password that is valid only for that agent.
+
+    This applies only to a "confined" host, which has never had any secrets except its own agent's. A host that is or
+    was also a master, for example, already knows the cluster-wide password, and is sent that password.
     """
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):
             if target.hostname in [alias.lower() for alias in host.aliases] and vault.is_confined(host.name):
+                # During a rotation there are several passwords, and the first is the one in use.
                 current_password = vault.derive_passwords(agent_principal(host.name))[0]
                 return Login(OPERATOR, current_password)
     return find_login(cluster, Role.AGENT)

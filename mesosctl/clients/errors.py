@@ -1,6 +1,6 @@
-"""The errors of mesosctl's Marathon client, and their creation from Marathon's HTTP error responses.
+"""The exceptions of mesosctl's Marathon client, and the functions that create them from HTTP error responses.
 
-An error says which server failed (`where`) and, if possible, what the user can do about it (`fix`).
+An exception says which server failed (`where`) and, if possible, what the user can do about it (`fix`).
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from mesosctl.transport.http import HttpAnswer
 RETRY_STATUSES = (502, 503, 504)
 """The HTTP statuses of a Marathon that does not know the leader or cannot reach it. The request may be retried."""
 LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
+"""The advice for a change that is refused because a deployment of the same app is in progress."""
 
 
 class MarathonError(MesosctlError):
@@ -25,7 +26,7 @@ class NotFound(MarathonError):
 
 
 class NoSuchMethod(MarathonError):
-    """The path exists, but not with this method."""
+    """The URL path exists, but does not support this HTTP method."""
 
 
 class InvalidDefinition(MarathonError):
@@ -37,7 +38,7 @@ class Forbidden(MarathonError):
 
 
 class Unavailable(MarathonError):
-    """No Marathon leads at the moment. A new leader is elected soon."""
+    """There is no leading Marathon at the moment. A new leader is normally elected soon."""
 
 
 class Exists(RefusedError):
@@ -90,9 +91,10 @@ def make_marathon_error(
 
 
 def make_definition_error(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
-    """Return the error for an invalid definition, with a line for each wrong field that the response's `body` lists."""
+    """Return the error for an invalid definition. It has a line for each wrong field that the response `body` lists."""
     details = _describe_wrong_fields(body, sent)
-    # Marathon's own headline says little, and speaks of JSON even if the file was YAML.
+    # If there are details, replace Marathon's own message. That message says little, and mentions JSON even if the
+    # user's file was YAML.
     message = "the definition is not valid" if details else str(body["message"])
     return InvalidDefinition("\n".join([f"{message}:", *details]) if details else message, where=where)
 

@@ -1,7 +1,9 @@
-"""A client of the jobs API of mesosctl's own Marathon, for the `mesosctl job` commands.
+"""A client of Marathon's jobs API, for the `mesosctl job` commands.
 
-A *job* is a task that runs to completion, on request or by a schedule, and each execution of it is a *run*. Apache
-Marathon has no jobs. The `embed` arguments name optional parts to include in a response, such as `activeRuns`.
+A job is a task that runs to completion, on request or on a schedule. Each execution of a job is a "run". Only the
+Marathon that comes with mesosctl has jobs, and Apache Marathon does not.
+
+The `embed` arguments name optional parts to include in a response, such as `activeRuns`.
 """
 
 from __future__ import annotations
@@ -37,7 +39,9 @@ class ActiveRun(NamedTuple):
 
 
 class NoJobsError(MarathonError):
-    """This Marathon has no jobs, because it is Apache's or comes from an earlier release of mesosctl."""
+    """This Marathon does not support jobs, because it is Apache Marathon or comes from an earlier release of
+    mesosctl.
+    """
 
 
 class JobClient:
@@ -70,14 +74,18 @@ class JobClient:
         return self._put(job, exists=exists, dry_run=False)
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
-        """Delete a job. If it has active runs, stop them if `stop_runs` is set, and otherwise raise Exists."""
+        """Delete a job. With `stop_runs`, also stop its active runs.
+
+        Without `stop_runs`, Marathon refuses to delete a job that has active runs. Its status 409 is raised as
+        `Exists`.
+        """
         self._request_for_job(id, "DELETE", _build_path(id), stopCurrentJobRuns=str(stop_runs).lower())
 
     def start(self, id: str) -> RunStatus:
         """Start a run of a job.
 
-        The request carries a random suffix for the run's id. If the request is repeated at another Marathon while the
-        leader changes, it asks for the same id, and so only one run starts.
+        While the leader changes, the client may repeat the request at another Marathon server. To keep that from
+        starting two runs, the client chooses the random suffix of the run's id. Both requests then ask for the same id.
         """
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
         return self._decode(self._request_for_job(id, "POST", _build_path(id, "runs"), idSuffix=suffix), RunStatus)
@@ -92,12 +100,16 @@ class JobClient:
         self._request_for_job(id, "POST", _build_path(id, "runs", run_id, "actions", "stop"))
 
     def log(self, id: str, task: str, file: str, **position: int) -> LogPart:
-        """Return a part of the `stdout` or `stderr` of a job's task. `position` is either `tail` or `offset`."""
+        """Return a part of the `stdout` or `stderr` of a job's task.
+
+        Pass either `tail`, the number of lines at the end, or `offset`, the position from which to read.
+        """
         return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
-        """Return the first Marathon group to which the user may deploy, if the account's kind is `deploy`, or else
-        None.
+        """If the user's account is limited to certain Marathon groups, return the first of them. Otherwise return None.
+
+        Such an account has the kind `deploy`.
         """
         login = self._request_for_job(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
@@ -114,8 +126,10 @@ class JobClient:
     def _request_for_job(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
         """Send a request about the job `id`, and return the JSON of the response.
 
-        `id` is None if the request is not about an existing job. A 404 may mean a Marathon without jobs, an unknown job
-        or an unknown run. The list of jobs is then fetched, so as to raise the right error.
+        `id` is None if the request is not about an existing job.
+
+        A 404 is ambiguous: the server may not support jobs, or the job may be unknown, or the run may be unknown. To
+        raise the right error, this method then fetches the list of jobs, which raises NoJobsError in the first case.
         """
         try:
             return self.marathon.request(method, path, body, query)
@@ -132,7 +146,10 @@ class JobClient:
 
 
 def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
-    """Return the active runs that have a task, by the host name of their agent. A Marathon without jobs has none."""
+    """Return the active runs, by the name of the host on which their task runs.
+
+    Runs that have no task yet are left out. If Marathon does not support jobs, the result is empty.
+    """
     try:
         jobs = JobClient(marathon).jobs("activeRuns")
     except NoJobsError:
@@ -146,7 +163,7 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
 
 
 def _suggest_job(id: str, known: list[str]) -> str:
-    """Return a hint for an unknown job id, which names similar ids if there are any."""
+    """Return a hint for an unknown job id. The hint suggests similar ids from `known`, if there are any."""
     import difflib
 
     similar = [job for job in known if job.endswith(f".{id}")] or difflib.get_close_matches(id, known, n=1)

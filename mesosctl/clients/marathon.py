@@ -1,8 +1,8 @@
 """The client of Marathon's REST API (`/v2/…` of Marathon 1.5) that `mesosctl app` and other commands use.
 
-It works with Apache Marathon and with mesosctl's own, which has additional routes. Responses are decoded into the
-structs of `answers.py`. Only the definition of an app, a pod or a group (a `Spec`) stays JSON, so that fields of newer
-Marathon releases work as well. An `AppOrPod` is such a definition together with its current state.
+It works with Apache Marathon, and with the compatible Marathon that comes with mesosctl, which has additional routes.
+Responses are decoded into structs. Only the definition of an app, a pod or a group (a `Spec`) stays plain JSON, so that
+fields of newer Marathon releases are not lost. An `AppOrPod` is such a definition together with its current state.
 
 A method that changes something usually returns the `Deployment` that Marathon has started. With `force`, the change
 overrides a deployment that is in progress.
@@ -44,7 +44,7 @@ from mesosctl.transport.http import HttpAnswer, HttpServer
 Json = dict[str, Any]
 
 APP_STATE_PARTS = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
-"""The parts that a request must `embed` to get the state of an app."""
+"""The values of the query parameter `embed` that make Marathon include an app's state in its response."""
 
 
 @frozen()
@@ -64,9 +64,10 @@ class _ChangeAnswer(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class MarathonClient:
-    """The Marathons of one cluster. Requests go to the first server that answers, which forwards them to the leader.
+    """A client of all Marathon servers of one cluster.
 
-    All methods raise TransportError if no server answers, Unavailable while there is no leader, and MarathonError.
+    A request goes to the first server that answers, and that server forwards it to the leader. Any method may raise
+    TransportError if no server answers, Unavailable while there is no leader, or MarathonError if Marathon refuses.
     """
 
     def __init__(self, servers: Sequence[HttpServer]) -> None:
@@ -75,7 +76,7 @@ class MarathonClient:
 
     @property
     def url(self) -> str:
-        """The server that is asked first."""
+        """The URL of the server that is asked first."""
         return self._servers[0].url
 
     def framework_id(self) -> str | None:
@@ -89,9 +90,9 @@ class MarathonClient:
         return url.rstrip("/") if url else None
 
     def find_responding_server(self) -> HttpServer:
-        """Choose the server for a request that must not be retried on another one.
+        """Return the first server that responds to a ping. The last server is the fallback, and is not pinged.
 
-        That is the first server that responds to a ping. The last server is the fallback, and is not pinged.
+        This is for a caller that may send its request only once, and so cannot try one server after another.
         """
         for server in self._servers[:-1]:
             with suppress(TransportError):
@@ -100,9 +101,9 @@ class MarathonClient:
         return self._servers[-1]
 
     def cached_info(self) -> InfoAnswer:
-        """Return Marathon's `/v2/info`, including its `setup` section.
+        """Return Marathon's `/v2/info`, including the server settings in its field `setup`.
 
-        It is fetched only once, so use it only for values that cannot change during a command.
+        The response is fetched only once, so use it only for values that cannot change during a command.
         """
         if self._info is None:
             self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
@@ -115,7 +116,9 @@ class MarathonClient:
         return [self._decode_app_or_pod(AppAnswer, app) for app in self._get_list_field("/v2/apps", "apps", query)]
 
     def app(self, id: str) -> AppOrPod:
-        """Return an app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
+        """Return an app with its tasks, deployments, last failure and Marathon's diagnosis of problems. Raises
+        NotFound.
+        """
         answer = self._get_object(f"/v2/apps{_quote_id(id)}", {"embed": [f"app.{part}" for part in APP_STATE_PARTS]})
         return self._decode_app_or_pod(AppAnswer, answer.get("app"))
 
@@ -154,7 +157,10 @@ class MarathonClient:
         return self._get_object(f"/v2/pods{_quote_id(id)}::versions/{quote(version)}")
 
     def history(self, id: str) -> list[Verbatim[EventAnswer]]:
-        """Return the recent events of an app or a pod, the oldest first, or [] if Marathon keeps no history."""
+        """Return the recent events of an app or a pod, the oldest first, or [] if Marathon keeps no history.
+
+        Each item has both the decoded event and its original JSON.
+        """
         try:
             documents = self._get_list_field("/v2/history", "events", {"id": id})
         except NotFound:
@@ -163,7 +169,7 @@ class MarathonClient:
         return [event for event in events if event.answer.id == id]
 
     def log_sources(self, id: str) -> list[LogSourceAnswer] | None:
-        """Return the tasks whose logs can be read: the current ones, and then the ended ones, the newest first.
+        """Return the tasks whose logs can be read. Current tasks come first, followed by ended tasks, the newest first.
 
         Return None if Marathon serves no logs for this id.
         """
@@ -193,16 +199,22 @@ class MarathonClient:
         return [Verbatim(decode_answer(item, QueueAnswer, self.url), item) for item in items]
 
     def overview(self, id: str) -> AppOverview | None:
-        """Return the overview of an app or a pod, or None from Apache Marathon and mesosctl's releases before 0.4."""
+        """Return a summary of an app or a pod, with its diagnosis, URLs and DNS names.
+
+        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.4.
+        """
         return self._get_if_served(AppOverview, "/v2/overview", id)
 
     def ports(self, id: str) -> Sequence[ports.AppPort]:
-        """Return the ports of an app or a pod. Apache Marathon and mesosctl's releases before 0.5 report none."""
+        """Return the ports of an app or a pod.
+
+        The result is empty if the server is Apache Marathon, or comes from a mesosctl release before 0.5.
+        """
         port_list = self._get_if_served(ports.PortList, ports.PATH, id)
         return port_list.ports if port_list else ()
 
     def routes(self, id: str) -> RoutesAnswer | None:
-        """Return the ingress routes of an app, or None if this Marathon does not support an ingress."""
+        """Return the rules by which the cluster's HAProxy serves an app, or None if this Marathon has no such rules."""
         return self._get_if_served(RoutesAnswer, "/v2/ingress", id)
 
     def names(self, id: str) -> NameListAnswer | None:
@@ -210,13 +222,13 @@ class MarathonClient:
         return self._get_if_served(NameListAnswer, "/v2/names", id)
 
     def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
-        """Ask what Marathon would do with a change, without making it.
+        """Ask whether Marathon would accept a change, and what the consequences would be. Nothing is changed.
 
-        Return None from Apache Marathon and mesosctl's releases before 0.4.
+        Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.4.
         """
         try:
             answer = self._send_request("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
-        # Those releases of mesosctl answer 403 for an unknown route unless the user is an admin.
+        # Before 0.4, mesosctl's Marathon answers 403 for an unknown route, unless the user is an admin.
         except (NotFound, NoSuchMethod, Forbidden):
             return None
         return decode_answer(self._parse_json(answer), verdict.Verdict, self.url)
@@ -226,12 +238,12 @@ class MarathonClient:
         return self._request_change("POST", "/v2/apps", definition, {"force": force})
 
     def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
-        """Change an app. Fields that the definition omits keep their values. With `whole`, they are reset instead."""
+        """Change an app. Fields that the definition omits keep their values. With `whole`, they get their defaults."""
         query = {"force": force, "partialUpdate": not whole}
         return self._request_change("PUT", f"/v2/apps{_quote_id(id)}", {**definition, "id": id}, query)
 
     def replace_apps(self, definitions: Sequence[Spec], *, force: bool = False) -> Deployment:
-        """Create or replace apps in one deployment. If Marathon refuses one, it changes none."""
+        """Create or replace apps in one deployment. If Marathon refuses any of the apps, it changes none of them."""
         return self._request_change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
 
     def cancel(self, deployment: str) -> Deployment:
@@ -252,11 +264,14 @@ class MarathonClient:
         return self._request_change("DELETE", f"/v2/apps{_quote_id(id)}", None, {"force": force})
 
     def reset_delay(self, id: str) -> None:
-        """Let an app or a pod that has been crashing start at once. Raises NotFound if no instance waits."""
+        """End the back-off of an app or a pod that has been crashing, so that it starts at once.
+
+        Raises NotFound if no instance is waiting to be launched.
+        """
         self.request("DELETE", f"/v2/queue{quote(absolute(id))}/delay")
 
     def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
-        """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
+        """Kill tasks. Marathon replaces them, unless `scale` is set, which lowers their apps' numbers of instances."""
         self._send_request(
             "POST", "/v2/tasks/delete", {"ids": list(tasks)}, _format_flags({"scale": scale, "force": force})
         )
@@ -292,9 +307,9 @@ class MarathonClient:
         return self._request_change("DELETE", f"/v2/groups{_quote_id(id)}", None, {"force": force})
 
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
-        """Send any other request, and return the JSON of the response, or None if it has no content.
+        """Send any other request. Return the JSON of the response, or None if the response has no content.
 
-        This is for the clients that build on this one.
+        This is for clients that wrap this class, such as the client for jobs.
         """
         answer = self._send_request(method, path, body, query)
         return None if answer.status == HTTPStatus.NO_CONTENT else self._parse_json(answer)
@@ -362,11 +377,13 @@ class MarathonClient:
         *,
         is_repeatable: bool = False,
     ) -> HttpAnswer:
-        """Send a request to one server after another, and return the first response. An error response is raised.
+        """Send a request to one server after another, and return the first response. An error status raises an
+        exception.
 
-        Servers that are down or have no leader are skipped. The server that responds is tried first from then on. If
-        the connection breaks during a change, the change may have been made, so the request is not sent to another
-        server unless `is_repeatable` is set.
+        Servers that are down or have no leader are skipped. The server that responds is tried first from then on.
+
+        If the connection breaks during a request other than GET, the server may already have made the change. Such a
+        request is therefore not sent to another server, unless `is_repeatable` is set.
         """
         error_to_raise: MesosctlError | None = None
         for server in list(self._servers):

@@ -1,7 +1,7 @@
 """The command `mesosctl api`, which sends any HTTP request to the leading Mesos master or to Marathon.
 
-It works like curl, but finds the leader, and uses the cluster's CA and the user's credentials. The response is printed
-as it arrives, so event streams work too.
+It works like curl, but it finds the leader, trusts the cluster's certificate authority, and sends the user's
+credentials. The response is printed as it arrives, so event streams work too.
 """
 
 from __future__ import annotations
@@ -57,6 +57,7 @@ def api(
       mesosctl api /api/v1 -d '{"type": "GET_QUOTA"}'
       mesosctl api -X PUT /weights -d @weights.json
     """
+    # `call.changes` will be true if the request may change the cluster.
     call = build_api_call(path, method, None if data is None else _read_request_body(data), headers)
     with closing(choose_server(connection, call, to)) as server:
         if dry_run:
@@ -65,6 +66,7 @@ def api(
 
         if call.changes:  # whether the request may change the cluster
             announce_cluster(connection)
+        # There is no timeout, because an event stream may be silent for a long time.
         response = server.open(call.method, call.target, call.body, call.headers, seconds=None)
         if verbose:
             status_line = f"{server.url}{call.target}: {response.status} {response.reason}"
@@ -98,7 +100,8 @@ def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes
     try:
         while chunk := response.read1(2**16):
             yield chunk
-        if response.length:  # the bytes that Content-Length announced, but that have not arrived
+        # `length` is the number of bytes that Content-Length announced, but that have not arrived.
+        if response.length:
             raise http.client.IncompleteRead(b"")
     except (OSError, http.client.HTTPException):
         raise MesosctlError("the connection was lost before the response was complete", where=url) from None
@@ -107,7 +110,7 @@ def _read_chunks(response: http.client.HTTPResponse, url: str) -> Iterator[bytes
 def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> None:
     """Print the body of a response as it arrives.
 
-    A pipe or file gets the bytes unchanged. On a terminal, JSON is indented, control characters are made harmless, and
+    A pipe or file gets the bytes unchanged. On a terminal, JSON is indented, control characters are neutralized, and
     the output ends with a newline.
     """
     if not sys.stdout.isatty():
@@ -115,7 +118,7 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
         for chunk in chunks:
             sys.stdout.buffer.write(chunk)
             sys.stdout.buffer.flush()
-        # In a CI log the error message follows the body directly, so start a new line for it.
+        # The caller is about to print an error. A CI log mixes both output streams, so end the body's last line first.
         if response.status >= 300 and not chunk.endswith(b"\n"):
             echo(err=True)
         return
@@ -134,8 +137,8 @@ def _print_body(response: http.client.HTTPResponse, chunks: Iterator[bytes]) -> 
 def _indent_json(chunks: Iterator[bytes]) -> Iterator[bytes]:
     """Yield the body indented if it is one JSON object or array, and otherwise yield its chunks unchanged."""
     body = next(chunks, b"")
-    # The master's endless event stream has the same content type, and must not be read to its end. It begins with a
-    # number, the length of its first record.
+    # The master's event stream is also sent as JSON, but it never ends, so it must not be read whole. It does not pass
+    # this test, because it begins with a number: the length of its first record.
     if body.lstrip()[:1] in (b"{", b"["):
         body += b"".join(chunks)
         with suppress(ValueError):

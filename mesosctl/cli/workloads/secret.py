@@ -1,8 +1,11 @@
 """The commands `mesosctl secret set`, `list`, `rollback` and `remove`.
 
 A secret is a value, such as a password, that Marathon stores encrypted and passes to the tasks of apps. Each command
-here parses its options, and hands an operation (`operations/apps/secrets.py`) and a view that prints it
-(`cli/output/secrets.py`) to `perform_on_marathon`.
+that changes a secret creates an operation, which does the work, and a view, which prints. `perform_on_marathon` then
+runs the operation.
+
+Commands that never ask for confirmation have `needless_yes_option`. It accepts and ignores --yes, so that a script can
+pass --yes to every command.
 """
 
 from __future__ import annotations
@@ -58,7 +61,8 @@ def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterCo
     name = validate_secret_name(name)
     read_value_once = functools.cache(lambda: _read_secret_value(name, raw=raw))
     if not sys.stdin.isatty():
-        # Read piped input now, so that a dry run validates it too. A prompt appears only once the value is needed.
+        # Read piped input now, so that a dry run validates it too. On a terminal, the operation calls the function
+        # later, so a dry run does not prompt.
         read_value_once()
     operation = SetSecret(name=name, value=read_value_once, force=force)
     return perform_on_marathon(operation, views.SetSecretView(connection, name), connection, dry_run=dry_run)
@@ -74,7 +78,7 @@ def _read_secret_value(name: str, *, raw: bool) -> bytes:
 
 
 def _prompt_for_value(name: str) -> str:
-    """Ask for the value with hidden input. It is asked twice, because a stored value cannot be checked for typos."""
+    """Ask for the value with hidden input. Ask twice, because a stored value cannot be read back to check for typos."""
     return ask_secret(f"value of {name}", detail="(one line)", twice=True, fix="pipe it to this command")
 
 
@@ -85,6 +89,7 @@ def list_(connection: ClusterConnection) -> ExitCode:
     """List the secrets, and the apps that use them. Exits with 1 if Marathon cannot decrypt one."""
     secrets = list_secrets(connection)
     views.show_secrets(secrets, connection.name)
+    # `problem` is set if Marathon cannot decrypt the secret.
     code = ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK
     # `conclude` prints the JSON or YAML document if --output asks for one, and returns the exit code.
     return conclude(

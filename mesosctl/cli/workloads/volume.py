@@ -1,12 +1,11 @@
 """The commands `mesosctl volume list`, `export`, `import`, `restore` and `purge`, for the persistent volumes of apps.
 
-Agents can keep the volumes of destroyed apps in a trash for a while. `restore` and `purge` work on that trash, and
-`export` and `import` copy a volume to and from a tar file. The operations are in `operations/storage`, and
-`volume_views.py` prints them.
+`export` and `import` copy a volume to and from a tar file. `restore` and `purge` work on the trash, where agents can
+keep the volumes of destroyed apps for a while. A volume in the trash is also called an entry, and `volume.entry` is the
+id of that entry. For a live volume, `volume.entry` is "".
 
-An agent's "holdings" are its volumes and its trash. An "entry" is a volume in the trash. `volume.entry` is its id
-there, and is "" for a live volume. A "spare" is an extra copy of a volume that an unfinished move to another host has
-left behind.
+The commands here only parse their options. Operations such as `ExportVolume` do the work, and the views in
+`volume_views.py` print the plans and results.
 """
 
 from __future__ import annotations
@@ -60,6 +59,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.trash import DeletedEntry, StoredVolume
 
 host_options = run_options_without("timeout", "step_timeout", "output")
+"""The common options of commands that work on hosts, without the ones that do not apply to volumes."""
 volume_option = click.option("--volume", "name", default="", metavar="PATH", help="Which of an instance's volumes.")
 
 
@@ -79,7 +79,9 @@ def volume() -> None:
 def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection) -> ExitCode:
     """List the live and trashed volumes of all apps and pods, or of APP."""
     session = open_host_session(connection, RunOptions(limit=limit), needs_ssh=False)
+    # `holdings` has the live and the trashed volumes of each agent.
     holdings = fetch_volumes(connection, session.limit.hosts, app)
+    # A spare is an extra copy of a volume. It is left behind by an unfinished move of the volume to another host.
     spares = find_spares(connection, holdings)
     deleted_early = [entry for agent in holdings for entry in agent.deleted_early]
     fields: Fields = {
@@ -98,14 +100,15 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
         echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
         echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
+    # `trash_keeps` is false if the disk is so full that the agent may delete the entry before it expires.
     if full_hosts := [volume.host for volume in volumes if volume.entry and not volume.trash_keeps()]:
         hosts = host_list(list(dict.fromkeys(full_hosts)), 60)
         echo(f"{hosts}: a disk is so full that its trash may be deleted at any time; see mesosctl doctor", err=True)
     for entry in deleted_early:
         echo(_describe_early_deletion(entry), err=True)
 
-    # Fail if an agent has not answered, but only after the other agents' volumes have been shown. The JSON output has
-    # `fields` in either case.
+    # Fail if an agent has not answered, but only after the other agents' volumes have been shown. `reporting_errors`
+    # adds `fields` to the JSON output of that failure.
     with reporting_errors(lambda: fields):
         require_all_agents_answered(holdings)
     if not volumes:
@@ -114,17 +117,20 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
 
 
 def _describe_early_deletion(entry: DeletedEntry) -> str:
-    """Return the warning about a trashed volume that was deleted before its time, because its disk was too full."""
+    """Return the warning about a trashed volume that was deleted before it expired, because its disk was too full."""
     age = format_duration(server_time.now() - entry.deleted)
     what = f"trashed volume {entry.entry} on {entry.host}"
     return printable(f"{entry.app or entry.id}: {what} was deleted early, {age} ago, because its disk was too full")
 
 
 def _format_volume_row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
-    """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its size."""
+    """Return a volume's row for the table of `volume list`. `!` marks a volume that uses more than its reserved
+    size.
+    """
     now = server_time.now()
     if volume.expires:  # only entries of the trash expire
-        # A claimed entry has been restored, and will become the next volume that its app gets.
+        # `volume restore` puts a `claim` on an entry if the app has no volume yet. The app's next volume then starts
+        # with the entry's data.
         kind = "waiting for its app" if volume.claim else "trashed"
         state = f"{kind}, {format_duration(volume.expires - now)} left"
     elif spare:
@@ -169,6 +175,7 @@ def export(
     target = TarTarget("standard output", _get_binary_stdout()) if file == "-" else TarTarget(file)
     # If the tar file goes to standard output, `text_aside` sends all text to standard error.
     with text_aside() if target.stream else nullcontext():
+        # SIGTERM and SIGHUP must end the command like Ctrl-C, so that a stopped instance is started again.
         treat_termination_as_interrupt()
         session = open_host_session(connection, options, uses_proxy=False)
         operation = ExportVolume(
@@ -182,8 +189,12 @@ def export(
 
 
 def _get_binary_stdout() -> BinaryIO:
-    """Return standard output for writing a tar file. Raises UsageError if it is a terminal, or is used by --output."""
-    if screen.is_aside:  # text already goes to standard error, because --output has asked for a document
+    """Return standard output for writing a tar file.
+
+    Raises UsageError if standard output is a terminal, or if it is needed for the JSON or YAML of --output.
+    """
+    # `is_aside` is already true here only if --output has asked for JSON or YAML.
+    if screen.is_aside:
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
     if sys.stdout.isatty():
         raise UsageError("standard output is a terminal", fix="give a file, or use a pipe")

@@ -1,11 +1,9 @@
-"""The views of `mesosctl volume export`, `import`, `restore` and `purge`.
+"""Prints the output of `mesosctl volume export`, `import`, `restore` and `purge`.
 
-A view prints an operation's plan and its outcome, and returns the fields of its JSON output (see `cli/view.py`). The
-operations themselves are in `operations/storage`.
+Each command has a view class here. A view prints the command's plan and its outcome, and its method `document` returns
+the fields of the JSON output.
 
-The "trash" is where agents keep the persistent volumes of destroyed apps for a while, and an "entry" is one volume in
-it. An entry is "endangered" if it may be deleted to make room for new data. An entry with a "claim" waits to become the
-next volume whose persistence id begins with that claim.
+Agents keep the persistent volumes of destroyed apps in a trash for a while. A volume in the trash is called an entry.
 """
 
 from __future__ import annotations
@@ -47,6 +45,11 @@ class VolumeExportView(ClusterView[ExportPlan, Transferred]):
     """The name of the destination in messages, such as "standard output"."""
 
     def show_plan(self, plan: ExportPlan, *, dry_run: bool) -> None:
+        """Print what will be exported, and whether the app will be stopped for it.
+
+        `plan.instance` is the app's instance that must be stopped while the volume is read, if any. `plan.is_live`
+        means that a task keeps running instead, and may write to the volume during the export.
+        """
         echo(f"  {describe_volume(plan.volume)} will be written to {self.target}")
         if plan.replaces:
             echo("  the existing file will be replaced")
@@ -78,17 +81,26 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
     """The name of the tar file, or "standard input"."""
 
     def show_plan(self, plan: ImportPlan, *, dry_run: bool) -> None:
-        """Print which volume will be filled, what happens to its current contents, and whether its instance stops."""
+        """Print which volume will be filled, what happens to its current contents, and whether its instance stops.
+
+        `plan.volume` is None if the app has no volume yet, and gets a new one.
+        """
         into = describe_volume(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         echo(f"  {into} will be filled from {self.source}")
-        # An orphan was reserved under a former framework id of Marathon, so no instance can use it any more.
+
+        # An orphan is a volume of this app that Marathon reserved under an earlier framework id. No instance can use it
+        # any more.
         if plan.orphan:
             echo(f"  it will stand in for the orphaned {describe_volume(plan.orphan)}, which will stay as it is")
-        # `previous` is the path at which the old contents are kept. It is "" if they go to the trash instead.
+
+        # `previous` is the path to which the volume's current contents are moved. It is "" if they go to the trash
+        # instead.
         if plan.previous:
             echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
         elif plan.volume and not plan.volume.empty:
             echo(f"  its current contents {describe_trash_fate(plan.volume, incoming_bytes=plan.size)}")
+
+        # An entry in the trash is "endangered" if the agent may delete it to make room for the imported data.
         for endangered in plan.endangered:
             echo(f"  {format_endangered_entry(endangered)}")
         if plan.instance and not plan.instance.stopped:
@@ -98,7 +110,7 @@ class VolumeImportView(ClusterView[ImportPlan, Transferred]):
         """Print warnings about the tar file, its size and checksum, and how to start the app if it is not running."""
         if not outcome.file.has_checksum:
             echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
-        # `disarmed` counts the files that were dropped or changed for safety.
+        # For safety, an import drops device files and clears set-ID bits. `disarmed` counts the affected files.
         if outcome.disarmed:
             what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
             echo(f"warning: {plural(outcome.disarmed, 'file')} changed: {what}", err=True)
@@ -127,17 +139,22 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
     def show_plan(self, plan: VolumeRestoration, *, dry_run: bool) -> None:
         """Print where the trashed data will go: into an existing volume, or into the next volume that the app gets.
 
-        Also list the other entries that were waiting for that app, and that now lose their claim.
+        In the second case, `plan.volume` is None, and the entry gets a "claim", which is a prefix of persistence ids.
+        The next new volume whose id has this prefix starts with the entry's data. Other entries on the same disk that
+        had the same claim lose it, and are listed in `plan.unclaimed`.
         """
+        # `plan.app` is "" if the data go to a framework other than Marathon.
         owner = plan.app or plan.claim
         if plan.volume:
             echo(f"  {describe_volume(plan.entry)} will be moved to\n    {plan.volume.path}")
             if not plan.volume.empty:
                 used_size = format_used_size(plan.volume)
                 echo(f"  the current contents of that volume ({used_size}) {describe_trash_fate(plan.volume)}")
-        elif plan.pending:  # otherwise there is nothing to do
+        # If nothing is pending, the entry already has the claim.
+        elif plan.pending:
             echo(f"  {describe_volume(plan.entry)} will become the next volume of {owner} on that disk")
-            # `TOO_FULL_FOR_TRASH` is the phrase for data that the trash cannot keep, because their disk is too full.
+            # `TOO_FULL_FOR_TRASH` is a phrase that says that the data may be deleted, because their disk is too full.
+            # `trash_caveat` returns a warning if the disk is nearly full.
             if not plan.entry.trash_keeps():
                 echo(f"  until then it {TOO_FULL_FOR_TRASH}")
             elif caveat := plan.entry.trash_caveat():
@@ -148,6 +165,7 @@ class VolumeRestoreView(ClusterView[VolumeRestoration, Outcome]):
             echo(f"  {describe_volume(entry)} will no longer wait for it, and {fate}")
 
     def show_result(self, plan: VolumeRestoration, outcome: Outcome | None) -> None:
+        """Print where the data are now, and the next step. Print nothing after a dry run with pending changes."""
         if self.exit_code(plan, outcome) is ExitCode.CHANGES_PENDING:
             return
         if plan.volume:
