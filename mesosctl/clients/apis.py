@@ -133,7 +133,9 @@ class ClusterApis:
             url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice, renew=renew
         )
 
-    def _reconnect_with_new_secrets(self, former: DeclaredCluster, url: str, login: Login | None) -> HttpServer | None:
+    def _reconnect_with_new_secrets(
+        self, stale_cluster: DeclaredCluster, url: str, login: Login | None
+    ) -> HttpServer | None:
         """Return a new client that uses newer certificates and passwords than `stale_cluster` has, or None.
 
         The HTTP client calls this when it does not trust a server's certificate, which may mean that the cluster's

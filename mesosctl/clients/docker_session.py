@@ -173,7 +173,7 @@ class DockerSession:
             rows, columns = size
             self._call_engine("POST", f"/exec/{self._exec_id}/resize?h={rows}&w={columns}")
 
-    def _kill(self, name: str) -> None:
+    def _kill(self, signal_name: str) -> None:
         """Send a signal, such as "INT", to the command's process group, if the command is still running.
 
         Docker's API cannot signal a command that was started by `exec`. But the API reports the command's process id,
@@ -184,7 +184,7 @@ class DockerSession:
             if state["Running"] and (pid := int(state["Pid"])) > 1:
                 with self._control_lock:
                     # `upload` runs a shell script with `chunks` as its standard input. This script needs no input.
-                    self._control.upload(f"kill -s {name} -- -{pid} || kill -s {name} {pid}", chunks=())
+                    self._control.upload(f"kill -s {signal_name} -- -{pid} || kill -s {signal_name} {pid}", chunks=())
 
     def _call_engine(self, method: str, path: str, body: Json | None = None) -> Json:
         """Send a request to the engine over the `_control` connection, and return the JSON of the response."""

@@ -64,7 +64,7 @@ def api(
             show_would_change(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
 
-        if call.changes:  # whether the request may change the cluster
+        if call.changes:
             announce_cluster(connection)
         # There is no timeout, because an event stream may be silent for a long time.
         response = server.open(call.method, call.target, call.body, call.headers, seconds=None)
