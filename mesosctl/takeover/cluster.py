@@ -1,10 +1,10 @@
 """Drafts an inventory for a cluster that was set up by hand, for `mesosctl init --from`.
 
-The input is a "survey" of each host that the operator has listed: its running services and configuration files. From
-these, `draft_inventory` derives each host's name and roles, further hosts that the listed ones refer to, and the
-cluster's settings.
+The operator lists some hosts, and mesosctl makes a "survey" of each: it reads the host's running services and
+configuration files. From the surveys, `draft_inventory` derives each host's name and roles, and the cluster's settings.
+It also adds any other hosts that the configuration mentions.
 
-The result is a `Draft`. Its `hosts` has the inventory's keys for each host, and its `values` has all other keys.
+The result is a `Draft`. `Draft.hosts` has the inventory's keys for each host, and `Draft.values` has all other keys.
 Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
 """
 
@@ -37,13 +37,13 @@ class SurveyedHost(NamedTuple):
     target: GivenHost
     """The host as it was given: its name, and its address, user and port for SSH."""
     named: bool
-    """Whether the operator chose the name in `target`. Otherwise that name was generated."""
+    """Whether the operator chose the name in `target`. If not, mesosctl generated that name."""
     survey: Survey
 
 
 @dataclass
 class UnsurveyedHost:
-    """A host that was not surveyed, but that the configuration of the surveyed hosts refers to."""
+    """A host that was not surveyed, but is mentioned in the configuration of a surveyed host."""
 
     address: str
     name: str = ""
@@ -54,10 +54,10 @@ class UnsurveyedHost:
 def draft_inventory(
     hosts: Sequence[SurveyedHost], name: str | None, key_file: Path | None = None
 ) -> tuple[Draft, list[UnsurveyedHost]]:
-    """Return the draft of the inventory, and the hosts in it that were not surveyed.
+    """Return the draft of the inventory, and the unsurveyed hosts that were added to it.
 
-    `name` is the cluster's name and `key_file` the SSH key, if the operator gave them. Raise MesosctlError if no host
-    runs ZooKeeper, Mesos or Marathon.
+    `name` is the cluster's name, and `key_file` is the SSH key. Either is None if the operator did not give it. Raise
+    MesosctlError if no host runs ZooKeeper, Mesos or Marathon.
     """
     draft = Draft()
     surveys: dict[str, Survey] = {}
@@ -84,7 +84,8 @@ def draft_inventory(
             flags_by_role[role][host_name] = program_flags
         draft.hosts[host_name] = _draft_host(host, programs, draft)
 
-        # If the cluster knows the host by another address than the operator does, SSH keeps using the operator's.
+        # The host's address within the cluster may differ from the address that the operator gave. SSH keeps using the
+        # operator's address.
         is_known_by_given_address = draft.hosts[host_name]["address"] == host.target.address
         ssh_address = {} if is_known_by_given_address else {"address": host.target.address}
         if ssh := {**ssh_address, **make_ssh_overrides(host.target, user, port)}:
@@ -103,10 +104,10 @@ def draft_inventory(
 
 
 def _collect_registered_agents(hosts: Sequence[SurveyedHost]) -> dict[str, str]:
-    """Return the names under which agents are registered with the master, by the agents' addresses.
+    """Map the address of each agent that is registered with the master to the name that the agent registered with.
 
-    An agent that has registered from a loopback address runs on the master's own host, so its name is listed under all
-    addresses of that host.
+    An agent that has registered from a loopback address runs on the master's own host. Its name is therefore listed
+    under every address of that host.
     """
     registered: dict[str, str] = {}
     for host in hosts:
@@ -119,7 +120,8 @@ def _collect_registered_agents(hosts: Sequence[SurveyedHost]) -> dict[str, str]:
 def _find_programs(host: SurveyedHost, draft: Draft) -> dict[Role, Mapping[str, str]]:
     """Return the flags of a host's master, agent and Marathon, by role.
 
-    If any of these three is running, the stopped ones are left out. Otherwise all that are configured count.
+    If any of these three programs is running, only the running programs are included. If none is running, every
+    configured program is included.
     """
     survey = host.survey
     running = {process.program for process in survey.processes} - {"zookeeper"}
@@ -139,11 +141,14 @@ def _find_programs(host: SurveyedHost, draft: Draft) -> dict[Role, Mapping[str, 
 def _choose_host_name(
     host: SurveyedHost, agent_flags: Mapping[str, str] | None, agent_names_by_address: Mapping[str, str], draft: Draft
 ) -> str:
-    """Return the host's name in the inventory: the name that the operator gave, or else its own host name.
+    """Return the host's name for the inventory.
 
-    An agent keeps the name under which it is registered, because another name would make it a new agent. `agent_flags`
-    is None if the host has no agent. An invalid name is replaced by the name from the command line, and a name that is
-    already taken by one such as `node1`.
+    This is normally the name that the operator gave, or else the host's own host name. But a host with an agent gets
+    the name that the agent is registered under, because another name would make Mesos treat it as a new agent.
+    `agent_flags` is None if the host has no agent.
+
+    If the resulting name is invalid, the name in `host.target` is used. If the name is already taken, a free name such
+    as `node1` is used.
     """
     name = host.target.name if host.named else host.survey.hostname
     if agent_flags is not None:
@@ -167,7 +172,7 @@ def _choose_host_name(
 def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
     """Return the keys of one host in the inventory's `hosts`.
 
-    If the host runs ZooKeeper, its address is the IP address by which the other ZooKeeper servers know it.
+    If the host runs ZooKeeper, its `address` is taken from zoo.cfg, where the other ZooKeeper servers find it.
     """
     survey, target = host.survey, host.target
     roles = [Role.ZOOKEEPER] if survey.zookeeper else []
@@ -179,7 +184,8 @@ def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draf
         if peer and _is_address(peer.address) and peer.address in survey.addresses:
             keys["address"] = peer.address
 
-    # The host's own master lists an agent with a loopback address, which can only be this host's agent.
+    # `survey.agents` are the agents that are registered with this host's master. An agent with a loopback address can
+    # only be the agent on this same host.
     if Role.AGENT in programs and survey.addresses and any(map(is_loopback, survey.agents)):
         keys["flags"] = _make_loopback_agent_flags(keys["address"], survey)
     if keys["address"] != target.address:
@@ -188,10 +194,10 @@ def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draf
 
 
 def _make_loopback_agent_flags(address: str, survey: Survey) -> dict[str, str]:
-    """Return the flags for an agent that has registered from a loopback address.
+    """Return flags that make an agent listen on all addresses, while it advertises the host's real address.
 
-    Its running executors reach it at that address, such as 127.0.1.1. They would exit if the agent listened only on the
-    host's real address.
+    This is for an agent that has registered from a loopback address, such as 127.0.1.1. Its running executors connect
+    to that loopback address, and would exit if the agent listened only on the real address.
     """
     return {"ip": "0.0.0.0", "advertise_ip": address if address in survey.addresses else survey.addresses[0]}
 
@@ -207,7 +213,10 @@ def _is_address(text: str) -> bool:
 def _add_unsurveyed_hosts(
     surveys: Mapping[str, Survey], flags_by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[UnsurveyedHost]:
-    """Add the hosts that the surveyed ones refer to, with the roles that follow from that, and return them."""
+    """Add the hosts that are only mentioned in the configuration of surveyed hosts to the draft, and return them.
+
+    A host's roles follow from where it is mentioned. For example, a host in zoo.cfg gets the role `zookeeper`.
+    """
     surveyed_names = {name for survey in surveys.values() for name in survey.names()}
     surveyed_names |= {str(keys["address"]) for keys in draft.hosts.values()}
     by_address: dict[str, UnsurveyedHost] = {}
@@ -224,7 +233,7 @@ def _add_unsurveyed_hosts(
         name_in_hosts_file = next(
             (name for survey in surveys.values() if (name := _look_up_in_hosts_file(survey, other.address))), ""
         )
-        # The `address` may really be a host name, which can then serve as the name too.
+        # `address` may hold a host name instead of an IP address. That host name can then serve as the name too.
         name = other.name or name_in_hosts_file or ("" if _is_address(other.address) else other.address)
         other.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
 
@@ -250,8 +259,8 @@ def _find_mentioned_hosts(
 ) -> Iterator[tuple[str, Role, int | None, str]]:
     """Yield (address, role, ZooKeeper id or None, name or "") for each host that the surveyed hosts refer to.
 
-    The sources are zoo.cfg, the master's registered agents, the files `masters`, `slaves` and `agents` with which
-    Mesos' scripts start a cluster, and the zk:// addresses in flags.
+    There are four sources: zoo.cfg, the master's list of registered agents, the host lists of Mesos' start scripts (the
+    files `masters`, `slaves` and `agents`), and the zk:// addresses in flags.
     """
     for survey in surveys.values():
         for server_id, peer in zookeeper.find_peers(survey).items():
@@ -278,9 +287,10 @@ def _find_mentioned_hosts(
 def _assume_more_masters(
     others: Mapping[str, UnsurveyedHost], masters: Mapping[str, Mapping[str, str]], draft: Draft
 ) -> None:
-    """If the quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
+    """If the masters' quorum implies more masters than are known, give that role to unsurveyed ZooKeeper servers.
 
-    Masters usually run on the same hosts as ZooKeeper. `masters` has the flags of each surveyed master.
+    For example, a quorum of 2 implies 3 masters. ZooKeeper servers are the best guess, because masters usually run on
+    the same hosts. `others` has the unsurveyed hosts, and `masters` has the flags of each surveyed master.
     """
     quorum = max((int(flags["quorum"]) for flags in masters.values() if flags.get("quorum", "").isdecimal()), default=1)
     expected_masters = 2 * quorum - 1
@@ -335,7 +345,7 @@ def _draft_settings(
 
 
 def _parse_cluster_name(text: str) -> str:
-    """Return the text as a cluster's name, or "" if it is not valid as one."""
+    """Return the text if it is a valid cluster name, and otherwise ""."""
     try:
         return str(form.CLUSTER_NAME.parse(text)) if text else ""
     except Wrong:
@@ -343,7 +353,10 @@ def _parse_cluster_name(text: str) -> str:
 
 
 def _draft_selinux(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Set `selinux` to the mode that all hosts have, both now and after a reboot, or else to `unmanaged`."""
+    """Set `selinux` to the hosts' SELinux mode, or to `unmanaged` if they have no common mode.
+
+    Both the running mode and the mode that is configured for the next boot must agree on all hosts.
+    """
     modes = {survey.selinux for survey in surveys.values() if survey.selinux}
     for survey in surveys.values():
         for line in survey.files.get("/etc/selinux/config", "").splitlines():
@@ -366,7 +379,8 @@ def _draft_hosts_file(
 ) -> None:
     """Set `hosts_file: false` if all agents are registered under IP addresses instead of names.
 
-    If mesosctl wrote host names into /etc/hosts, these agents would register under those names instead.
+    By default mesosctl writes the hosts' names into /etc/hosts. These agents would then register under those names, and
+    Mesos would treat them as new agents.
     """
     names = [
         agent_names_by_address.get(str(draft.hosts[host]["address"])) or flags.get("hostname", "")

@@ -1,7 +1,8 @@
 """The draft of an inventory that `mesosctl init --from` builds from the hosts of a cluster that was set up by hand.
 
-The other modules of this package fill in a `Draft`. Besides the inventory's keys, it collects "remarks", which tell the
-operator what the hosts have that the inventory does not express, and the secrets that the operator must provide.
+The other modules of this package fill in a `Draft`. Besides the inventory's keys, the draft collects two things for the
+operator. "Remarks" describe configuration on the hosts that the inventory cannot express. And `secrets` lists the
+passwords that the operator must provide.
 """
 
 from __future__ import annotations
@@ -21,15 +22,15 @@ KeyPath = tuple[str, ...]
 
 
 class Remark(NamedTuple):
-    """A difference between a host and the inventory."""
+    """A note for the operator about a difference between a host and the inventory."""
 
     where: str
-    """The host that it applies to, or "" if it applies to all."""
+    """The host that the remark applies to, or "" if it applies to all hosts."""
     what: str
 
 
 class NeededSecret(NamedTuple):
-    """A secret that the inventory refers to, which the operator has to provide."""
+    """A secret that the inventory refers to. The operator must provide it in the environment variable `variable`."""
 
     variable: str
     what: str
@@ -71,18 +72,19 @@ class Draft:
         section[key_path[-1]] = value
 
     def refer_to_secret(self, variable: str, what: str) -> str:
-        """Record a secret that the operator must provide in a variable, and return the reference for the inventory.
+        """Record that the operator must put a secret into an environment variable, and return a reference to it.
 
-        The inventory never contains the secret itself.
+        The inventory contains only this reference, such as `env:ZK_PASSWORD`, and never the secret itself. `what`
+        describes the secret for the operator.
         """
         self.secrets.setdefault(variable, NeededSecret(variable, what))
         return f"env:{variable}"
 
     def choose_common_settings(self, by_host: Mapping[str, Mapping[str, str]], source: str) -> dict[str, str]:
-        """Return for each setting the value that most hosts have, and add a remark for each host that differs.
+        """Return the most common value of each setting, and add a remark for each host that differs.
 
-        A setting that most hosts lack is left out. `source` is the service or file that has the settings, as the
-        remarks call it.
+        A setting is left out if it is most common for hosts not to have it. `source` tells the remarks where the
+        settings come from, such as "zoo.cfg" or "mesos-agent".
         """
         agreed: dict[str, str] = {}
         for name in dict.fromkeys(name for settings in by_host.values() for name in settings):
@@ -101,7 +103,7 @@ class Draft:
 
 
 def _describe_difference(name: str, value: str | None, common: str | None) -> str:
-    """Return how a host's value of a setting differs from that of most hosts. None means that it is not set."""
+    """Describe how a host's `value` of a setting differs from the `common` value. None means that it is not set."""
     here = f"no {name}" if value is None else f"{name} {value}"
     elsewhere = f"no {name}" if common is None else f"{name} {common}"
     return f"{here}, the others have {elsewhere}"
@@ -123,9 +125,7 @@ def keys_of(key_path: KeyPath) -> list[str]:
 
 
 def _find_section(key_path: KeyPath) -> Section | None:
-    """Return the declaration of the inventory's section at this path, or None if the path does not lead to a
-    section.
-    """
+    """Return the declaration of the inventory's section at this path, or None if there is no such section."""
     section = INVENTORY
     for name in key_path:
         key = section.keys.get(name)
@@ -136,8 +136,9 @@ def _find_section(key_path: KeyPath) -> Section | None:
 
 
 def to_int_if_numeric(text: str) -> int | str:
-    """Return a text of digits as an integer, which needs no quotes in YAML.
+    """Convert a text of digits to an integer, so that it needs no quotes in YAML.
 
-    Any other text is returned unchanged. So is a number with leading zeros, which the integer would lose.
+    Any other text is returned unchanged. That includes a number with leading zeros, because the integer would lose
+    them.
     """
     return int(text) if text.isdecimal() and str(int(text)) == text else text

@@ -1,8 +1,8 @@
 """Connects to the hosts of a cluster that has no inventory yet, for `mesosctl init --from`.
 
-The SSH code needs a `Cluster`, so a provisional one is made from the hosts on the command line. It is used to "survey"
-the hosts, that is, to read their services and configuration. A `Run` holds the SSH connections, and its `Report` says
-which hosts have failed.
+The SSH code needs a `Cluster`, which normally comes from an inventory. So this module makes a provisional `Cluster`
+from the hosts on the command line, and uses it to "survey" the hosts: to read their services and configuration. A `Run`
+holds the SSH connections, and its `Report` says which hosts have failed.
 """
 
 from __future__ import annotations
@@ -25,11 +25,13 @@ from mesosctl.transport.ssh import SshTransport
 def store_keys(cluster: DeclaredCluster, unsurveyed: Collection[str]) -> list[str]:
     """Copy the SSH host keys that the user or this machine already trusts into the cluster's own known_hosts file.
 
-    `hosts trust` does the same. The keys must be in that file, because mesosctl installs them on the hosts from there.
-    The hosts in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
+    The command `mesosctl hosts trust` fills the same file. mesosctl later distributes the keys in that file to the
+    hosts, so it is not enough that the user trusts them.
+
+    The hosts named in `unsurveyed` are not contacted. Return the names of the hosts whose keys are not known.
     """
     scans = scan(cluster, [host for host in cluster.hosts if host.name not in unsurveyed])
-    # A `pinned` key is set by the inventory itself, so it is not stored.
+    # A `pinned` key is written in the inventory itself, so it need not be stored.
     store(cluster, [result for result in scans if result.state is State.KNOWN and not result.pinned])
 
     unsurveyed_keys = list_stored_keys(cluster, [host for host in cluster.hosts if host.name in unsurveyed])
@@ -38,7 +40,7 @@ def store_keys(cluster: DeclaredCluster, unsurveyed: Collection[str]) -> list[st
 
 
 def make_provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Path | None, path: Path) -> Cluster:
-    """Return a cluster of these hosts with default roles, which serves only to connect to them."""
+    """Return a cluster of these hosts with default roles. The cluster is only used to connect to the hosts."""
     loaded = read_bytes(generate_inventory(name, hosts, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
@@ -46,7 +48,7 @@ def make_provisional_cluster(name: str, hosts: Sequence[GivenHost], key_file: Pa
 
 
 def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[str, Survey], Report]:
-    """Survey the hosts, and return the surveys by host name with the report of the run.
+    """Survey the hosts, and return a pair: the surveys by host name, and the report of the run.
 
     After Ctrl-C there are no surveys, and the report is marked as interrupted.
     """
@@ -58,7 +60,8 @@ def survey_hosts(cluster: Cluster, listener: ReportListener) -> tuple[Mapping[st
     except KeyboardInterrupt:
         run.report.interrupted = True
 
-    # The usual advice for an unknown host key needs an inventory, which does not exist yet.
+    # Replace the usual advice for an unknown host key, because following it needs an inventory, which does not exist
+    # yet.
     for host in run.report.hosts.values():
         if host.failure and host.failure.cause == "host-key-unknown":
             fix = "log in once with ssh, and compare the fingerprint that it shows; then run this again"

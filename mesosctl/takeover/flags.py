@@ -1,8 +1,9 @@
 """Finds the flags of a Mesos master, a Mesos agent or Marathon on a host that was set up by hand.
 
-The input is a `Survey`, which has the host's processes and configuration files. A running program has its flags on its
-command line and in its environment. For a stopped program, they are in the `-env.sh` files of Mesos' install guide, or
-where Mesosphere's packages expect them: in /etc/default, and in a folder with one file for each flag.
+The input is a `Survey`, which has the host's processes and configuration files. The flags of a running program are read
+from its command line and its environment. The flags of a stopped program are read from files. Apache's build of Mesos
+uses shell files named `*-env.sh`. Mesosphere's packages use files in /etc/default, and a folder with one file for each
+flag.
 """
 
 from __future__ import annotations
@@ -38,14 +39,15 @@ FLAG_FOLDERS = {
     "mesos-agent": ("/etc/mesos-slave/", "/etc/mesos-agent/"),
     "marathon": ("/etc/marathon/conf/",),
 }
-"""The folders that have one file for each flag, named after it. Files named `?name` and `?no-name` are switches."""
+"""The folders in which each file is one flag: the file's name is the flag's name, and its content is the value.
+
+Files named `?name` and `?no-name` stand for the boolean flags `--name` and `--no-name`.
+"""
 VARIABLE_PREFIXES = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
 NON_FLAG_VARIABLES = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
 """Variables that have a program's prefix, but are not flags. They are listed in lower case, without the prefix."""
 START_SCRIPT_VARIABLES = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
-"""Variables of /etc/default, and the flags that the start scripts of the Mesosphere and Clusterd packages make of
-them.
-"""
+"""Maps variables of /etc/default to flags, as the start scripts in Mesosphere's and Clusterd's packages do."""
 SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
 """Flags of Mesos that can also be set by a variable of libprocess, which is Mesos' networking library."""
 
@@ -70,7 +72,8 @@ def find_flags(survey: Survey, program: str) -> dict[str, str] | None:
     for folder in FLAG_FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
-                # Packages create these folders on every host, so they count only if the program starts at boot.
+                # Packages create these folders on every host. So a folder shows that the program is meant to run here
+                # only if the program also starts at boot.
                 is_configured = is_configured or survey.starts_at_boot(program)
                 name, value = path.removeprefix(folder), content.strip()
                 subfolder, _, item = name.partition("/")

@@ -1,8 +1,10 @@
-"""Formats the `Draft` that `mesosctl init --from` has read from a cluster's hosts as the YAML of an inventory.
+"""Formats a `Draft` as the YAML of an inventory, for `mesosctl init --from`.
 
-Each top-level key gets its description as a comment. The draft's remarks, which say what the hosts have that the
-inventory does not express, are listed at the end. An "unsurveyed" host was not read, and is known only from the
-configuration of other hosts.
+The draft was derived from the hosts of a cluster that was set up by hand. Each top-level key gets its description as a
+comment. The draft's remarks are listed at the end. They describe configuration on the hosts that the inventory cannot
+express.
+
+An "unsurveyed" host was not contacted, and is known only from the configuration of other hosts.
 """
 
 from __future__ import annotations
@@ -24,14 +26,15 @@ What is not here has its default; `mesosctl schema` has all keys. See what mesos
 """
 
 Line = tuple[KeyPath, str]
-"""The path of the key that a line sets, and the line. The path is empty for a comment or a blank line."""
+"""A line of YAML, preceded by the path of the key that it sets. The path is empty for a comment or a blank line."""
 
 
 def format_draft(draft: Draft, unsurveyed_hosts: Sequence[UnsurveyedHost], path: Path) -> str:
-    """Return the text of a valid inventory. `path` is the file for which it is meant.
+    """Return the text of a valid inventory, which the caller will write to `path`.
 
-    The text is validated. A key that causes an error is removed from the draft, with a remark that says why, until no
-    error remains. Raise MesosctlError if the error is in a key that cannot be left out.
+    The text is validated like any inventory. If a key causes an error, the key is removed from the draft, and a remark
+    says why. This is repeated until the text is valid. Raise MesosctlError if the error is in a key that cannot be left
+    out.
     """
     while True:
         lines = list(_format_lines(draft, unsurveyed_hosts))

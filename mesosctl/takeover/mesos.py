@@ -1,8 +1,8 @@
 """Translates the flags of masters, agents and Marathons that were set up by hand into keys of an inventory.
 
-This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and the keys are set in a
-`Draft`. An inventory has one value of a flag for all hosts, so the most common value is chosen. A host that differs
-gets a "remark", which is a note for the operator.
+This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and a `Draft` is the
+inventory that is being built. An inventory has one value of a flag for all hosts, so the most common value is chosen. A
+host that differs gets a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -25,9 +25,16 @@ DEFAULTS = {
     "mesos-master": {"port": "5050"},
     "mesos-agent": {"port": "5051", "work_dir": "/tmp/mesos", "containerizers": "mesos"},
 }
-"""The programs' own defaults for flags that mesosctl would set to something else."""
+"""Mesos' own defaults for the flags that mesosctl always sets.
+
+If a host does not set such a flag, the inventory must record Mesos' default. Otherwise mesosctl's default could change
+the program's behaviour.
+"""
 HOST_SPECIFIC_FLAGS = {"hostname", "ip", "advertise_ip", "hostname_lookup", "quiet", "http_address", "https_address"}
-"""Flags that follow from a host's name and address, or that the service sets itself."""
+"""Flags that are not copied into the inventory.
+
+Most follow from a host's name and address. The others, such as `quiet`, belong to the way the service is started.
+"""
 
 
 class ZkAddress(NamedTuple):
@@ -55,13 +62,16 @@ def parse_zk_url(url: str) -> ZkAddress | None:
 
 
 def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
-    """Return the address in a program's flag `zk` or `master`. For a file:// path, return the text of that file."""
+    """Return the ZooKeeper address in a program's flag `zk` or `master`.
+
+    If the flag is a file:// path, return the text of that file.
+    """
     value = flags.get("zk") or flags.get("master", "")
     return survey.files.get(value.removeprefix("file://"), "").strip() if value.startswith("file://") else value
 
 
 def draft_masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Set the keys below `mesos` that follow from the masters' flags. A quorum that is the default is left out."""
+    """Set the keys below `mesos` from the masters' flags. The quorum is left out if it is the default, a majority."""
     agreed = draft.choose_common_settings(_select_usable_flags(by_host, "mesos-master", draft), "mesos-master")
     _draft_zk_path(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
 
@@ -96,7 +106,7 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
                 draft.hosts[host][name] = values
 
     agreed = draft.choose_common_settings(usable_flags, "mesos-agent")
-    # mesosctl derives this flag from the hosts' roles.
+    # Drop the flag `master`, because mesosctl derives it from the hosts' roles.
     agreed.pop("master", None)
     containerizers = [word.strip() for word in agreed.pop("containerizers").split(",")]
     draft.set(("mesos", "agent", "containerizers"), tuple(containerizers))
@@ -106,8 +116,8 @@ def draft_agents(by_host: Flags, draft: Draft) -> None:
 def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set the keys below `marathon`: its path in ZooKeeper, its port, its other flags and its home folder.
 
-    For a flag that is known to be secret, the inventory refers to an environment variable. Any other flag with a secret
-    is left out, with a remark.
+    No secret is written into the inventory. A flag in `MARATHON_SECRETS` becomes a reference to an environment
+    variable. Any other flag that seems to hold a secret is left out, with a remark.
     """
     flags = {
         host: {name: value for name, value in host_flags.items() if name not in HOST_SPECIFIC_FLAGS}
@@ -138,8 +148,9 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
 def _draft_zk_path(
     url: str, surveys: Mapping[str, Survey], by_host: Flags, key_path: tuple[str, ...], draft: Draft
 ) -> None:
-    """Set the key at `key_path` to the path of a zk:// address, and `zookeeper.credentials` if the address has a
-    user.
+    """Copy the path of the zk:// address `url` to the inventory key at `key_path`.
+
+    If the address includes a user, also set `zookeeper.credentials`.
     """
     # If `url` is a file:// path, the file is read from the first host.
     host = next(iter(by_host))
@@ -161,10 +172,9 @@ def _draft_zk_path(
 
 
 def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
-    """Return the flags of each host that an inventory can contain, including the program's own defaults.
+    """Return the flags of each host that an inventory can contain, completed with `DEFAULTS`.
 
-    Unknown flags are dropped, and so are those that follow from the host's name and address. A flag that holds a secret
-    is dropped with a remark.
+    Unknown flags and `HOST_SPECIFIC_FLAGS` are dropped silently. A flag that holds a secret is dropped with a remark.
     """
     known_flags = load_mesos_flags(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
@@ -188,10 +198,11 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
 def _draft_flags(
     agreed: Mapping[str, str], owned: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
 ) -> None:
-    """Set each flag in the draft, either as its own inventory key or in the mapping of flags at `flags_path`.
+    """Write the `agreed` flags into the draft.
 
-    `owned` has the flags that mesosctl sets itself, each with the setting that it is derived from, such as
-    `mesos.master.port`. Such a flag is dropped unless that setting is a key below `mesos`.
+    `managed_flags` maps each flag that mesosctl sets itself to the source of its value. If that source is an inventory
+    key below `mesos`, such as `mesos.master.port`, the value goes to that key. A managed flag with any other source is
+    dropped. All other flags go into the mapping at `flags_path`.
     """
     for name, value in agreed.items():
         setting = owned.get(name, "")

@@ -1,9 +1,11 @@
 """Derives the inventory's `proxy` section from the configuration files of hosts that were set up by hand.
 
-This is part of `mesosctl init --from`. A `Survey` has the files of one host, and the keys are set in a `Draft`.
+This is part of `mesosctl init --from`. A `Survey` has the files of one host, and a `Draft` is the inventory that is
+being built.
 
-Each tool that can use a proxy, such as git or wget, has a `Takeover` (see `tasks/proxy/tool.py`), which says which
-files are the tool's and finds the settings in them. A tool's "switch" is its key in `proxy.tools`.
+`TOOLS` lists the programs that can use a proxy, such as git or wget. A tool's `Takeover` knows the tool's configuration
+files, and finds the proxy settings in them. A tool's `switch` is the name of the boolean key in `proxy.tools` that
+tells mesosctl whether to configure the tool.
 
 The inventory has one proxy for all tools and hosts, so the most common proxy is chosen. Any other proxy becomes a
 "remark", which is a note for the operator.
@@ -29,7 +31,7 @@ class FoundSetting(NamedTuple):
     """A proxy setting in one file."""
 
     tool: str
-    """The switch of the tool whose file it is."""
+    """The `switch` of the tool that the file belongs to."""
     kind: str
     """The scheme that the proxy is for (`http`, `https` or `ftp`), or `no` for a `no_proxy` list."""
     value: str
@@ -59,7 +61,10 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _set_switches(tools_in_use: set[str], draft: Draft, *, sudo_keeps_proxy: bool) -> None:
-    """Switch off the tools that have no proxy on any host, and switch on those that have one but are off by default."""
+    """Set `proxy.tools`, so that mesosctl configures only the tools that already use a proxy on some host.
+
+    A tool needs no entry if it uses a proxy and is switched on by default.
+    """
     is_in_use = {tool.switch: tool.switch in tools_in_use for tool in TOOLS if tool.takeover}
     is_in_use[sudo.TOOL.switch] = sudo_keeps_proxy
 
@@ -131,9 +136,9 @@ def _remove_credentials(address: str) -> str:
 
 
 def _set_credentials(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
-    """Set `proxy.username` from the first chosen address that has one.
+    """Set `proxy.username` from the first chosen proxy address that includes a user name.
 
-    A password is not written. The inventory refers to a variable for it instead.
+    A password is not written into the inventory. `proxy.password` refers to an environment variable instead.
     """
     for address in chosen.values():
         match = re.search(r"://([^:@/]*)(:.*)?@", address)
@@ -154,7 +159,8 @@ def _set_credentials(chosen: Mapping[str, str], by_host: Mapping[str, list[Found
 def _set_no_proxy(lists: list[str], draft: Draft) -> None:
     """Set `proxy.no_proxy` from the tools' comma-separated lists of hosts, domains and networks.
 
-    The cluster's own hosts are left out, because mesosctl adds them. `NoProxy()` has the defaults, such as localhost.
+    The cluster's own hosts are left out, because mesosctl always adds them. `NoProxy()` has the default entries, such
+    as localhost.
     """
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)

@@ -32,12 +32,12 @@ class FoundProcess:
     executable: str
     arguments: tuple[str, ...]
     environment: Mapping[str, str]
-    """Those of its environment variables that configure Mesos and Marathon."""
+    """The process's environment, reduced to the variables that configure Mesos and Marathon."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundZooCfg:
-    """The path of a zoo.cfg, and what is known about the data directory that it configures."""
+    """The path of ZooKeeper's zoo.cfg, and what is known about the data directory that this file configures."""
 
     path: str
     myid: int | None
@@ -61,7 +61,7 @@ class Survey:
     marathon_home: str = ""
     """A folder with Marathon's bin/start, "" if there is none."""
     agents: Mapping[str, str] = field(default_factory=dict)
-    """Names of all registered agents by their address, if the host has the leading master."""
+    """If the host runs the leading master, the names of all agents that are registered with it, by their address."""
     enabled: frozenset[str] = frozenset()
     """The units that start at boot."""
     selinux: str = ""
@@ -78,7 +78,7 @@ class Survey:
         return not self.enabled.isdisjoint({f"{program}.service", f"{program.replace('agent', 'slave')}.service"})
 
     def names(self) -> set[str]:
-        """Return the host's name and addresses, and the other names that its own /etc/hosts has for those addresses."""
+        """Return all names and addresses of the host, including the aliases in its own /etc/hosts."""
         all_names = {self.hostname, self.hostname.partition(".")[0], *self.addresses}
         for line in self.files.get("/etc/hosts", "").splitlines():
             words = line.partition("#")[0].split()
@@ -103,13 +103,13 @@ def make_survey_script(root: str = "") -> str:
 
 
 def _list_proxy_files() -> str:
-    """Return the files in which any tool may have a proxy, as words for the shell, five to a line."""
+    """Return the files in which any tool may have a proxy setting, as shell words with five on each line."""
     words = [f'"$root"{path}' for tool in TOOLS if tool.takeover for path in tool.takeover.files]
     return " \\\n\t".join(" ".join(words[start : start + 5]) for start in range(0, len(words), 5))
 
 
 def parse_survey(answer: PrintedValues) -> Survey:
-    """Return the survey in the values that `survey.sh` has printed on a host.
+    """Build a `Survey` from the output of `survey.sh` on one host.
 
     The script prints each value under a key, and a key may occur several times.
     """

@@ -1,8 +1,8 @@
 """Translates the zoo.cfg and the command line of ZooKeeper servers that were set up by hand into inventory keys.
 
-This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and the keys are set in a
-`Draft`. An inventory has one value of a setting for all servers, so the most common one is chosen. What it cannot
-express becomes a "remark", which is a note for the operator.
+This is part of `mesosctl init --from`. A `Survey` has the files and processes of one host, and a `Draft` is the
+inventory that is being built. An inventory has one value of a setting for all servers, so the most common value is
+chosen. Whatever the inventory cannot express becomes a "remark", which is a note for the operator.
 """
 
 from __future__ import annotations
@@ -22,13 +22,16 @@ DEFAULTS = {
     "autopurge.purgeInterval": "0",
     "autopurge.snapRetainCount": "3",
 }
-"""ZooKeeper's own defaults for settings that mesosctl would set to something else."""
+"""ZooKeeper's own defaults for settings where mesosctl has a different default.
+
+If zoo.cfg omits such a setting, the inventory must record ZooKeeper's default, so that the behaviour stays the same.
+"""
 ENSEMBLE_SETTING = re.compile(r"server\.[0-9]+|group\.[0-9]+|weight\.[0-9]+")
 """Matches the settings of zoo.cfg that define the servers of the ensemble, their groups and their weights."""
 
 
 def parse_zoo_cfg(survey: Survey) -> dict[str, str]:
-    """Return the settings in a host's zoo.cfg, which is a Java properties file. A host without a server has none."""
+    """Return the settings in a host's zoo.cfg, which is a Java properties file. Without ZooKeeper, there are none."""
     if not survey.zookeeper:
         return {}
     properties = {}
@@ -45,7 +48,7 @@ def find_peers(survey: Survey) -> Mapping[int, Peer]:
 
 
 def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
-    """Set the keys below `zookeeper` in the draft. `surveys` are those of the hosts with a server, by host name."""
+    """Set the keys below `zookeeper` in the draft. `surveys` has only the hosts with ZooKeeper, by host name."""
     if not surveys:
         return
     by_host = {host: _select_shared_settings(host, survey, draft) for host, survey in surveys.items()}
@@ -63,9 +66,10 @@ def draft_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 
 def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
-    """Return those of a server's settings that all servers can share, completed with ZooKeeper's defaults.
+    """Return the settings of a server that can apply to all servers, completed with `DEFAULTS`.
 
-    The list of the ensemble's members is left out, and so is a `clientPortAddress` that is the server's own address.
+    The list of the ensemble's members is left out. `clientPortAddress` is also left out if it is the server's own
+    address.
     """
     server_settings = {**DEFAULTS, **parse_zoo_cfg(survey)}
     for name in [name for name in server_settings if ENSEMBLE_SETTING.fullmatch(name)]:
@@ -81,8 +85,8 @@ def _select_shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str
 
 def _draft_setting(name: str, value: str, draft: Draft) -> None:
     """Put a setting of zoo.cfg at its key in the inventory, or add a remark that says why it has no key."""
-    # For a setting that mesosctl writes itself, `source` is the inventory key that it comes from. If there is no such
-    # key, it is a phrase such as "the hosts with the role zookeeper".
+    # `OWNED_ZOOKEEPER` lists the settings that mesosctl writes itself, each with the source of its value. The source is
+    # either an inventory key, or a phrase such as "the hosts with the role zookeeper".
     source = OWNED_ZOOKEEPER.get(name, "")
     if name == "4lw.commands.whitelist":
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
@@ -110,7 +114,8 @@ def _draft_peer_ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
 def _draft_process_settings(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Set `user`, `log_dir` and `heap` from the servers' running processes.
 
-    For a stopped server, the user is the owner of its data. A server that runs from a release tarball gets a remark.
+    If a server is stopped, the owner of its data is taken as the user. If a server runs from a release tarball, a
+    remark warns that mesosctl would install the OS package instead.
     """
     by_host: dict[str, dict[str, str]] = {}
     for host, survey in surveys.items():
