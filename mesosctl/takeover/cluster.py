@@ -223,34 +223,34 @@ def _add_unsurveyed_hosts(
     for address, role, zookeeper_id, name in _find_mentioned_hosts(surveys, flags_by_role):
         if address in surveyed_names or is_loopback(address):
             continue
-        other = by_address.setdefault(address, UnsurveyedHost(address))
-        other.roles.add(role)
-        other.zookeeper_id = other.zookeeper_id or zookeeper_id
-        other.name = other.name or name
+        unsurveyed = by_address.setdefault(address, UnsurveyedHost(address))
+        unsurveyed.roles.add(role)
+        unsurveyed.zookeeper_id = unsurveyed.zookeeper_id or zookeeper_id
+        unsurveyed.name = unsurveyed.name or name
 
     _assume_more_masters(by_address, flags_by_role[Role.MASTER], draft)
-    for other in by_address.values():
+    for unsurveyed in by_address.values():
         name_in_hosts_file = next(
-            (name for survey in surveys.values() if (name := _look_up_in_hosts_file(survey, other.address))), ""
+            (name for survey in surveys.values() if (name := _look_up_in_hosts_file(survey, unsurveyed.address))), ""
         )
         # `address` may hold a host name instead of an IP address. That host name can then serve as the name too.
-        name = other.name or name_in_hosts_file or ("" if _is_address(other.address) else other.address)
-        other.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
+        name = unsurveyed.name or name_in_hosts_file or ("" if _is_address(unsurveyed.address) else unsurveyed.address)
+        unsurveyed.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
 
         keys: dict[str, object] = {
-            "address": other.address,
-            "roles": tuple(role for role in Role if role in other.roles),
+            "address": unsurveyed.address,
+            "roles": tuple(role for role in Role if role in unsurveyed.roles),
         }
-        if Role.ZOOKEEPER in other.roles:
-            keys["zookeeper_id"] = other.zookeeper_id or _guess_zookeeper_id(draft, other)
-        draft.hosts[other.name] = keys
+        if Role.ZOOKEEPER in unsurveyed.roles:
+            keys["zookeeper_id"] = unsurveyed.zookeeper_id or _guess_zookeeper_id(draft, unsurveyed)
+        draft.hosts[unsurveyed.name] = keys
     return list(by_address.values())
 
 
-def _guess_zookeeper_id(draft: Draft, other: UnsurveyedHost) -> int:
+def _guess_zookeeper_id(draft: Draft, unsurveyed: UnsurveyedHost) -> int:
     """Return an unused id for a ZooKeeper server whose real id is unknown, and remark that it is a guess."""
     used = {keys.get("zookeeper_id") for keys in draft.hosts.values()}
-    draft.remark(other.address, "its zookeeper_id is a guess: compare it with the myid in its data directory")
+    draft.remark(unsurveyed.address, "its zookeeper_id is a guess: compare it with the myid in its data directory")
     return next(number for number in range(1, 257) if number not in used)
 
 

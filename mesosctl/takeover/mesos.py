@@ -196,7 +196,7 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
 
 
 def _draft_flags(
-    agreed: Mapping[str, str], owned: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
+    agreed: Mapping[str, str], managed_flags: Mapping[str, str], flags_path: tuple[str, ...], draft: Draft
 ) -> None:
     """Write the `agreed` flags into the draft.
 
@@ -205,7 +205,7 @@ def _draft_flags(
     dropped. All other flags go into the mapping at `flags_path`.
     """
     for name, value in agreed.items():
-        setting = owned.get(name, "")
+        setting = managed_flags.get(name, "")
         if setting.startswith("mesos."):
             draft.set(tuple(setting.split(".")), to_int_if_numeric(value))
         elif not setting:
