@@ -1,8 +1,9 @@
 """Finds the tasks and persistent volumes that are lost when Marathon continues from an older state.
 
-`restore` and `recover` give Marathon a state that may be out of date. Marathon then kills every task and releases every
-volume for which that state has no instance. ZooKeeper cannot tell which those are, since its data is what was lost or
-is behind. So the agents are asked, and the files of stopped agents are read.
+`mesosctl restore` and `mesosctl recover` give Marathon a state that may be out of date. Marathon then kills every task
+and releases every volume that this state does not know. ZooKeeper cannot list these tasks and volumes, because
+ZooKeeper's own data is lost or outdated. So this module asks the agents, and reads the files of agents that are
+stopped.
 
 An agent may keep the data of a released volume for a while, in its "trash". A "former Marathon" is an earlier
 registration of Marathon with the masters, under another framework id.
@@ -40,23 +41,23 @@ EXPORT_FIRST_ADVICE = "save the data that you need first: mesosctl volume export
 END_SECONDS = 90
 """How long `await_release` waits at most for the orphaned tasks to be killed."""
 OFFER_SECONDS = 15
-"""How long Marathon may then take to release their volumes."""
+"""How long Marathon may take to release a volume once its task is gone. It needs an offer from the master first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Workloads:
-    """The tasks and volumes that the agents have from the present Marathon and from former ones."""
+    """The tasks and volumes on the agents that belong to the present Marathon or to a former Marathon."""
 
     tasks: tuple[Task, ...] = ()
     volumes: tuple[Volume, ...] = ()
     unasked: tuple[str, ...] = ()
-    """The agents that could not be asked completely, and so may have more."""
+    """The hosts whose agents gave no complete answer. They may have more tasks and volumes than are listed here."""
     summary: trees.OnAgents = trees.NOT_ASKED
     """The same information as sets of ids and host names, for the code that edits Marathon's state."""
     too_full: frozenset[str] = frozenset()
-    """The ids of the volumes whose disk is too full to keep them in the trash."""
+    """The ids of the volumes that cannot be kept in the trash, because their disk is too full."""
     trash_caveats: Mapping[str, str] = field(default_factory=dict)
-    """By volume id, a warning to append in the plan if the volume's disk is nearly full."""
+    """A warning for each volume whose disk is nearly full, by volume id. The plan appends it to the volume's line."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,11 +69,11 @@ class Losses:
     volumes: tuple[Volume, ...] = ()
     """The volumes that will be released."""
     trash: Mapping[str, str] = field(default_factory=dict)
-    """By host, how long its agent keeps released volumes in the trash. A host that is missing here deletes them."""
+    """How long each agent keeps released volumes in its trash, by host name. Other agents delete them at once."""
     too_full: Collection[str] = ()
-    """The ids of the volumes whose disk is too full to keep them in the trash."""
+    """The ids of the volumes that cannot be kept in the trash, because their disk is too full."""
     trash_caveats: Mapping[str, str] = field(default_factory=dict)
-    """By volume id, a warning to append in the plan if the volume's disk is nearly full."""
+    """A warning for each volume whose disk is nearly full, by volume id. The plan appends it to the volume's line."""
     ownerless: tuple[Volume, ...] = ()
     """Volumes of former Marathons. Nobody will use or release them."""
     former_marathons: tuple[str, ...] = ()
@@ -101,7 +102,10 @@ class Losses:
         return TOO_FULL_FOR_TRASH if volume.host in self.trash else "will be deleted: this agent has no trash"
 
     def find_refusals(self, reason: str) -> Iterator[Problem]:
-        """Yield one refusal if any volume may be released. `reason` explains why Marathon's state lacks the volumes."""
+        """Yield one problem if any volume may be released. The operator must accept it before the operation goes on.
+
+        `reason` explains why Marathon's state lacks the volumes.
+        """
         if lines := list(self.describe_volumes()):
             hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
             apps = tuple(sorted({volume.app for volume in self.volumes}))
@@ -110,7 +114,7 @@ class Losses:
 
 
 def gather_workloads(context: ClusterReader) -> Workloads:
-    """Return Marathon's tasks and volumes on the cluster's agents, even on those that are stopped or not registered."""
+    """Return Marathon's tasks and volumes on all agents, even on agents that are stopped or not registered."""
     cluster, facts = context.cluster, context.facts
     agents = cluster.with_role(Role.AGENT)
     with context.apis() as apis:
@@ -119,14 +123,14 @@ def gather_workloads(context: ClusterReader) -> Workloads:
         holders = [cluster.host(agent.host) for agent in answers if agent.volumes and cluster.can(Capability.TRASH)]
         holdings = apis.trash().holdings(holders) if holders else []
 
-    # For an agent that does not answer, use the "facts" that were read from its host over SSH. They show what it has in
-    # its work directory, but not what it has on other disks.
+    # For an agent that does not answer, use the "facts" that were read from its host over SSH. The facts cover the
+    # agent's work directory, but no other disks.
     reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
     fully_known = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
 
     framework_name = get_framework_name(cluster)
-    # The files of Apache's agent do not give the name of a task's framework. `task.framework` is then the framework's
-    # id.
+    # Keep only Marathon's tasks. The files of Apache's agent do not give the name of a task's framework, so
+    # `task.framework` has the framework's id instead. Such a task may be Marathon's, and is kept too.
     tasks: list[Task] = []
     for report in reports:
         for task in report.tasks:
@@ -161,8 +165,8 @@ def compute_losses(
 ) -> Losses:
     """Return which of the `workloads` are lost if Marathon runs with this `state` and `framework_id`.
 
-    `framework_id` is "" if it is unknown, as with Apache's Marathon. `former` is the framework id that Marathon has
-    before it gets that state.
+    `framework_id` is "" if the id is unknown, as with Apache's Marathon. `former` is Marathon's present framework id,
+    before `state` is restored.
     """
     cluster = context.cluster
     instances = trees.collect_instance_ids(state)
@@ -170,7 +174,7 @@ def compute_losses(
     abandoned = trees.list_abandoned_frameworks(state)
 
     def is_own(owner: str) -> bool:
-        """Whether a framework id is that of the restored Marathon. An unknown id is assumed to be."""
+        """Whether the framework id `owner` belongs to the restored Marathon. True if either id is unknown."""
         return not framework_id or owner in ("", framework_id)
 
     tasks = [task for task in workloads.tasks if task.framework_id not in abandoned]
@@ -205,9 +209,9 @@ def end_former_marathons(context: ClusterWriter, framework_ids: Sequence[str]) -
 def await_release(context: ClusterWriter, losses: Losses) -> None:
     """Wait until Marathon has released the lost volumes, so that this happens while the operator watches.
 
-    Marathon releases a volume when the master offers it. Apache's Marathon and that of release 0.2 ask for no offers
-    while they are idle, but get all of them after a restart. So Marathon is restarted if volumes remain. Volumes that
-    remain after that, or that are on a drained agent, cause a warning.
+    Marathon can release a volume only when the master offers that volume. Apache's Marathon, and the Marathon of
+    mesosctl 0.2, ask for no offers while they are idle. They do get all offers after a restart. So if volumes remain,
+    Marathon is restarted. A warning lists each volume that still remains afterwards, or that is on a drained agent.
     """
     drained = find_drained_hosts(context).values() if losses.volumes else ()
     not_offered = {volume for volume in losses.volumes if volume.host in drained}
@@ -227,9 +231,10 @@ def await_release(context: ClusterWriter, losses: Losses) -> None:
 
 
 def _poll_for_release(context: ClusterReader, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
-    """Poll the agents until these volumes are gone, and return those that are still there when the time is up.
+    """Poll the agents until these volumes are gone. Return the volumes that are still there when the time is up.
 
-    The wait ends `OFFER_SECONDS` after one of the `ending` tasks was last seen, and after `END_SECONDS` at the latest.
+    `ending` has the tasks that Marathon is about to kill. The wait ends `OFFER_SECONDS` after the last of these tasks
+    was seen, and after `END_SECONDS` at the latest.
     """
     remaining = set(volumes)
     ending_ids = {task.id for task in ending}
@@ -250,10 +255,10 @@ def _poll_for_release(context: ClusterReader, volumes: Collection[Volume], endin
 
 
 def _has_one_disk(facts: Facts) -> bool:
-    """Whether all volumes of an agent are in its work_dir.
+    """Whether all volumes of an agent are certain to be in its work_dir.
 
-    Further disks can only be declared in JSON, with the key `source`. If the resources are in a file, they may have
-    such a disk.
+    Further disks are declared with the JSON key `source` in the agent's `resources` flag. If that flag only points to a
+    file, further disks cannot be ruled out.
     """
     resources = facts.mesos.agent.flags.get("resources", "") if facts.mesos.agent else ""
     return not resources.startswith("file://") and '"source"' not in resources

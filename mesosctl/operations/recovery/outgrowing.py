@@ -1,9 +1,12 @@
 """Adapts a backup so that `restore` can move a cluster from the bundled runtime to Apache Mesos or Clusterd.
 
-The bundled runtime is mesosctl's own implementation of Mesos, and the manual calls this move "outgrowing" it. Marathon
-is the same in both clusters, so its state is restored as usual, with two changes. The old cluster may still be running,
-so whatever acts by itself (job schedules, active runs, event subscribers) is disabled or dropped. And definitions that
-the new agents cannot run, such as a Docker app with a secret, are scaled to 0.
+The bundled runtime is mesosctl's own implementation of Mesos, and Clusterd is a fork of Apache Mesos. The manual calls
+this move "outgrowing" the bundled runtime.
+
+Both clusters run the same Marathon, so its state is restored as usual, with two changes. First, job schedules are
+disabled, and active job runs and event subscribers are dropped. The old cluster may still be running, and these things
+must not act in both clusters. Second, definitions that the new agents cannot run, such as a Docker app with a secret,
+are scaled to 0.
 
 The module also lists what will work differently, for the operator to accept.
 """
@@ -43,7 +46,10 @@ PROCEDURE = "docs/migrating.md#outgrow-the-bundled-runtime"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OldLogins:
-    """The names of the old cluster's users and Docker registry logins. They are not in ZooKeeper, so are not copied."""
+    """The names of the old cluster's users and Docker registries.
+
+    Their credentials are not stored in ZooKeeper, so the restore does not copy them.
+    """
 
     users: Sequence[str] = ()
     registries: Sequence[str] = ()
@@ -55,7 +61,7 @@ class Difference:
 
     what: str
     names: Sequence[str]
-    """The apps, jobs, users or settings that it concerns."""
+    """The apps, jobs, users or settings that are affected."""
 
     def __str__(self) -> str:
         return printable(f"{', '.join(self.names)}: {self.what}")
@@ -63,23 +69,21 @@ class Difference:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Arrival:
-    """The adapted backup, and the ways in which it will behave differently in the new cluster."""
+    """The adapted backup, and what will work differently in the new cluster."""
 
     data: Data
     """The part of the backup that is restored, with the changes."""
     lost_features: Sequence[Difference]
     gained_rights: Sequence[Difference]
     risks: Sequence[Difference]
-    """The differences that may do no harm, and so need not be accepted."""
+    """The differences that may turn out to be harmless. The operator need not accept them."""
     suspended: Sequence[str]
     """The apps and pods that are scaled to 0."""
     unscheduled: Sequence[str]
     """The jobs whose schedules are disabled."""
 
     def find_refusals(self) -> Iterator[Problem]:
-        """Yield the problems that stop the restore until they are accepted: one for lost features, one for gained
-        rights.
-        """
+        """Yield the problems that the operator must accept before the restore: lost features, and gained rights."""
         fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
         for id, heading, listed in (
             (LOST_FEATURES, "these will not work here as they did:", self.lost_features),
@@ -107,7 +111,8 @@ def is_outgrowing(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) ->
 def require_empty(cluster: Cluster, present: Data) -> None:
     """Raise RefusedError if the cluster already has apps or jobs.
 
-    They may be left from a trial restore. Their volumes would then be kept in place of those from the final backup.
+    Such apps may be left from a trial restore. The final restore would keep their outdated volumes, and not use the
+    data in the final backup.
     """
     if names := [*sorted(trees.list_app_versions(present)), *(f"job {id}" for id in trees.list_jobs(present))]:
         raise RefusedError(
@@ -119,7 +124,7 @@ def require_empty(cluster: Cluster, present: Data) -> None:
 
 
 def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
-    """Return the backup as it will be restored into this cluster, and what will differ there.
+    """Return the backup as it will be restored into this cluster, and what will work differently.
 
     `saved` has the volumes whose data is in the backup. Raises RefusedError if the cluster's Marathon cannot use the
     backup at all.
@@ -136,7 +141,7 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
     definitions = [*_read_apps_and_pods(records), *(_Definition(f"job {job.id}", make_job_app(job)) for job in jobs)]
     findings = _find_differences(definitions, cluster, setup)
 
-    # Scale the apps and pods to 0 that cannot run here. Jobs need no scaling, so they are filtered out.
+    # Apps and pods that cannot run here are scaled to 0. Jobs need no scaling, so the intersection leaves them out.
     obstacles = [*findings[Effect.REFUSED], *findings[Effect.FAILS]]
     suspended = sorted({name for name, _ in obstacles} & trees.list_app_versions(backup).keys())
     # None removes the record of the event subscribers.
@@ -156,7 +161,10 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
 
 
 def _read_marathon_setup(cluster: Cluster) -> Setup:
-    """Return the settings by which the cluster's Marathon accepts definitions. Raises RefusedError if it has none."""
+    """Return the settings that decide which definitions the cluster's Marathon accepts.
+
+    Raises RefusedError if the cluster has no Marathon.
+    """
     hosts = cluster.with_role(Role.MARATHON)
     if not hosts:
         raise RefusedError("this cluster has no Marathon", fix="give a host that role, and run mesosctl bootstrap")
@@ -214,7 +222,8 @@ def _find_differences(
             if difference.effect is Effect.REFUSED:
                 refused_fields.add(field)
 
-        # Add Marathon's own objections, except to fields for which a difference already gives the reason.
+        # Add the errors from Marathon's own validation. Skip a field that was refused above, so that it is not reported
+        # twice.
         for violation in _find_violations(definition, setup):
             if violation.path not in refused_fields:
                 findings[Effect.REFUSED].append((definition.name, f"{violation.path}: {violation.message}"))
@@ -225,7 +234,7 @@ def _find_differences(
 
 
 def _describe_site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
-    """Return the properties of the cluster on which the differences depend. `agents` has the flags of each agent."""
+    """Return the properties of the new cluster that decide what works there. `agents` has each agent's flags."""
     isolators = (flags.get("isolation", "") for flags in agents)
     return Site(
         runs_docker=any("docker" in flags.get("containerizers", "") for flags in agents),
@@ -237,7 +246,7 @@ def _describe_site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Sit
 
 
 def _find_violations(definition: _Definition, setup: Setup) -> Sequence[Violation]:
-    """Return the reasons for which this cluster's Marathon would reject the definition, if there are any."""
+    """Return why this cluster's Marathon would reject the definition. The list is empty if it would be accepted."""
     spec = definition.spec
     try:
         if isinstance(spec, Pod):
@@ -290,8 +299,8 @@ def _deactivate_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
 def _scale_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str, Any]:
     """Return the changes that scale these apps and pods to 0.
 
-    Their instances are removed, except those with volumes. Those stay as stopped instances, so that their data is still
-    restored.
+    Instances without volumes are removed. An instance with volumes stays as a stopped instance, so that its data is
+    still restored.
     """
     changes: dict[str, Any] = {}
     for id in ids:

@@ -1,19 +1,15 @@
-"""`mesosctl recover quorum HOST…`: makes a new ZooKeeper ensemble of the servers that survived the loss of a majority.
+"""`mesosctl recover quorum HOST…`: rebuilds the ZooKeeper ensemble after the loss of a majority of its servers.
 
-This gives up ZooKeeper's guarantees. The survivors may lack the last changes, and if the lost servers returned, they
-would form a quorum of their own. So the operation first blocks the routes to the lost hosts. It then stops the
-surviving servers, keeps a copy of their data, and configures everything without the lost hosts. The survivor with the
-newest data starts first, so that no election is held without it.
+The surviving servers become the new ensemble. This gives up ZooKeeper's guarantees. The survivors may lack the last
+changes, and if the lost servers returned, they would form a quorum of their own. So the operation first blocks the
+routes to the lost hosts. It then stops the surviving servers, keeps a copy of their data, and configures everything
+without the lost hosts. The survivor with the newest data starts first, so that it takes part in the first election.
 
 The inventory is written last. Until then it still lists the lost hosts, so any operator can run the same command again
 to continue an interrupted recovery.
 
-Words used here:
-
-- resource: a desired state on a host, such as a file or a running service.
-- step: a named stage of the work, with a function that returns each host's resources for it.
-- run: applies a list of steps to the hosts. A host that fails is skipped for the rest of that run.
-- refusal: a failed safety check, which stops the operation.
+The work on the hosts is divided into `Step`s. Each step has a function that returns a host's "resources", which are
+desired states such as a file or a running service.
 """
 
 from __future__ import annotations
@@ -62,7 +58,7 @@ CONFIRMATION_WORD = "off"
 """The word that the operator must type to confirm."""
 RETRY_ADVICE = "The recovery is not finished. Run the same command again."
 SWITCHED_OFF_CAUSES = ("unreachable", "timeout", "unresolvable", "proxy-command")
-"""The causes with which an SSH login fails if the host is switched off."""
+"""The causes of a failed SSH login that are consistent with a host that is switched off."""
 WAIVED_SAFETY_CHECKS = (
     *("zookeeper-members", "zookeeper-unfinished", "zookeeper-data"),
     *("mesos-master-left", "mesos-quorum-to-one", "mesos-quorum-step"),
@@ -78,11 +74,11 @@ class Rebuild(Plan):
     inventory: bytes
     """The text of the inventory without the lost hosts."""
     after: Cluster
-    """The cluster that this text declares."""
+    """The cluster that `inventory` declares."""
     survivors: Mapping[str, ServerState]
-    """The servers that have data, the newest first."""
+    """The surviving servers that have data, by host name. The server with the newest data comes first."""
     resumed: bool
-    """Whether an earlier run has copied the data, and begun to configure the new ensemble."""
+    """Whether an interrupted attempt has already copied the data, and begun to configure the new ensemble."""
     losses: Losses
     """The tasks and volumes that are not recorded in the newest survivor's data. Marathon will kill or release them."""
 
@@ -108,13 +104,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
     """Rebuilds the ZooKeeper ensemble, and restarts the cluster, without the lost hosts."""
 
     action = "recover quorum"
-    # The remaining safety checks suggest no `--accept`. They guard against dangerous edits of the inventory, which this
-    # operation would apply too. Such an edit has to wait until the cluster works again. (Only the loss of volumes can
-    # be accepted; see `check`.)
+    # If a safety check stops this operation, the error does not suggest `--accept`. The checks that are not waived
+    # guard against dangerous edits of the inventory. This operation would apply such an edit too, but the edit has to
+    # wait until the cluster works again. Only the loss of volumes can be accepted; see `check`.
     accepts_with = ""
 
     def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
-        """Check that the loss of the hosts in `lost` means the loss of the quorum, and that a server survives.
+        """Check that the quorum is lost without the hosts in `lost`, and that at least one server survives.
 
         Raises UsageError or RefusedError otherwise.
         """
@@ -149,7 +145,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         # If a server already has the new list of members, an earlier attempt was interrupted.
         members = {host.zookeeper_id for host in servers}
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
-        # A resumed recovery skips this check: the lost hosts are cut off by then, and there is no way back.
+        # A resumed recovery does not look for signs of life. The lost hosts are cut off by then, and there is no way
+        # back.
         if not resumed:
             refuse(self._find_signs_of_life(context))
 
@@ -191,8 +188,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         """Rebuild the ensemble, restart the other services, and give up what ran on the lost hosts."""
         new_context = context.with_inventory(plan.inventory).accepting(*WAIVED_SAFETY_CHECKS)
 
-        # Each call is a separate run, which raises an error if a server fails. Within a single run, the other servers
-        # would carry on without the failed one.
+        # Each call of `run` raises an error at its end if a server has failed. That is why the steps are spread over
+        # several calls: within one call, the other servers would carry on without the failed server.
         def run(*steps: Step) -> None:
             run_steps(new_context, list(steps), RETRY_ADVICE)
 
@@ -209,8 +206,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         start_steps = [start_zookeeper, *_make_client_steps()]
         run(*(step for step in start_steps if step.stage.name in STAGES_BEFORE_MARATHON))
 
-        # A new master does not know the tasks of a lost agent, so Marathon learns that they are gone only when it
-        # subscribes. The agents must therefore be marked as gone before Marathon starts.
+        # A new master does not know the tasks of a lost agent, so it sends no updates about them. Marathon learns that
+        # these tasks are gone only when it subscribes. The agents must therefore be marked as gone before Marathon
+        # starts.
         for host in plan.lost:
             remove.mark_agent_gone(new_context, host)
         run(*(step for step in start_steps if step.stage.name not in STAGES_BEFORE_MARATHON))
@@ -221,7 +219,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             remove.give_up_or_warn(new_context, host, volume_moves.list_agent_hostnames(context.cluster, host))
         orphaned_workloads.end_former_marathons(new_context, plan.losses.former_marathons)
 
-        # Update the hosts' SSH files. That needs this machine's SSH key; without one, it is left to the next bootstrap.
+        # Update the hosts' SSH files. That needs this machine's SSH key. If this machine has no key, the next bootstrap
+        # makes the update.
         if new_context.cluster.keys.operator_public:
             run(_make_step("access"))
         orphaned_workloads.await_release(new_context, plan.losses)
@@ -230,9 +229,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         return Outcome()
 
     def _edit_inventory(self, cluster: Cluster) -> bytes:
-        """Return the inventory's text with the lost hosts moved to `lost_hosts`, and with an automatic
-        `mesos.quorum`.
-        """
+        """Return the inventory's text with the lost hosts moved to `lost_hosts`, and `mesos.quorum` set to `auto`."""
         text = edit.with_automatic_quorum(cluster.path, edit.read(cluster.path))
         for host in self._lost:
             text = edit.without_host(cluster.path, host.name, text)
@@ -258,9 +255,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             )
 
     def _find_signs_of_life(self, context: ClusterReader) -> list[Problem]:
-        """Return a refusal for each lost host that this machine or another host can still reach.
+        """Return a problem for each lost host that this machine or another host can still reach.
 
-        If there is none, but a survivor is part of a quorum, return a refusal for that instead.
+        If no lost host can be reached, check the survivors too. A survivor that is part of a quorum must still be in
+        contact with a lost server, so that is returned as a problem.
         """
         # Try to log in to the lost hosts from this machine.
         reached_from: dict[str, list[str]] = {host.name: [] for host in self._lost}
@@ -272,7 +270,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             if not failure or not (failure.cause in SWITCHED_OFF_CAUSES or is_forwarded):
                 reached_from[host.name].append("this machine")
 
-        # Let the other hosts try the ports of the lost ones.
+        # Let the other hosts try to connect to the ports of the lost hosts.
         with context.on(*(host for host in self.hosts(context) if host.name in context.facts)).open_run() as run:
             answers = probe.ask(run, "lost hosts", lambda host: _build_port_probe(context.cluster, self._lost))
         raise_if_failed(run.report, "then run this again")
@@ -282,7 +280,8 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
         if any(host.name not in logins.failures for host in self._lost):
-            # Without any hosts as arguments, the command refills emptied servers instead of dropping them.
+            # `mesosctl recover quorum` without arguments keeps emptied servers in the ensemble, and lets them copy the
+            # data again.
             fix += ". If it was only reinstalled or emptied, it can stay: mesosctl recover quorum"
         refusals = [
             Problem("host-not-lost", (name,), f"it can still be reached from {host_list(reaching, 60)}", fix)
@@ -299,10 +298,11 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 
 
 def _may_be_forwarded(host: Host) -> bool:
-    """Whether SSH may connect to another address than the one at which the other hosts reach this host."""
+    """Whether SSH may reach the host through a forwarded port, and not at the address that the other hosts use."""
     if host.ssh.address:
         return True
-    # `place` says how the host's address was determined. These two kinds are not derived from the name that SSH uses.
+    # `place` says how the host's address was determined. A `GIVEN` address was set in the inventory, and a `FOUND`
+    # address was read from the host itself. Neither is derived from the name that SSH connects to.
     return bool(host.place and host.place.kind in (AddressKind.FOUND, AddressKind.GIVEN))
 
 
@@ -315,9 +315,10 @@ def _build_port_probe(cluster: Cluster, lost: Sequence[Host]) -> str:
 
 
 def fetch_server_states(servers: ClusterReader) -> dict[str, ServerState]:
-    """Fetch the data of the ZooKeeper servers that have any, and return it by host name, the newest first.
+    """Fetch the data of the ZooKeeper servers, and return it by host name, the newest first.
 
-    Raises RefusedError if no server has data or if one has damaged files, and MesosctlError for other failures.
+    Servers without data are left out. Raises RefusedError if no server has data or if a server has damaged files, and
+    MesosctlError for other failures.
     """
     states = {}
     with servers.open_run() as run:
@@ -341,18 +342,19 @@ def _make_step(name: str) -> Step:
 
 
 def _make_client_steps() -> list[Step]:
-    """Return the steps that configure and start the services which come after ZooKeeper.
+    """Return the steps that configure and start ZooKeeper's clients: all services that start after ZooKeeper.
 
-    These steps also rewrite the services' files, because some of their settings name the lost hosts.
+    These steps also rewrite the services' files, because some settings list the lost hosts.
     """
     _start_zookeeper, *later_steps = services.make_start_steps()
     return [services.make_starting_step(step.stage) for step in later_steps]
 
 
 def _resources_for_prepare(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources of the stage `prepare`, with the service that cuts off the lost hosts set to start.
+    """Return the resources of the stage `prepare`, and also start the service that blocks the lost hosts.
 
-    Its routes must be in place now, even if no master runs.
+    That service installs routes that drop the traffic to these hosts. The routes are needed now, even if no master
+    runs.
     """
     resources = tasks.resources_of(tasks.get_stage("prepare"), cluster, host, facts)
     fence = lost_hosts.SERVICE
@@ -363,9 +365,10 @@ def _resources_for_prepare(cluster: Cluster, host: Host, facts: Facts) -> list[R
 
 
 def _make_install_steps(new_context: ClusterReader) -> list[Step]:
-    """Return a step that installs packages on the hosts that take over a role of the lost ones, if there are any.
+    """Return a step that installs packages on the hosts that take over a role from a lost host.
 
-    The other hosts are left out, because a recovery must not upgrade them.
+    The list is empty if there are no such hosts. The other hosts are left out, because a recovery must not upgrade
+    them.
     """
     hosts_with_new_role: set[str] = set()
     for member in new_context.cluster.hosts:
@@ -401,7 +404,7 @@ def _resources_to_copy_data(plan: Rebuild, cluster: Cluster, host: Host, facts: 
 def _resources_to_start_newest(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that start ZooKeeper on the newest survivor, and none for other hosts.
 
-    Alone, that server can only wait for an election, so it counts as ready as soon as it answers.
+    That server cannot have a quorum until the others start. So it counts as ready as soon as it answers at all.
     """
     if host.name != plan.newest:
         return []

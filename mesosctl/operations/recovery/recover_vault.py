@@ -1,11 +1,12 @@
 """`mesosctl recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
 
 The control machine, where mesosctl runs, keeps the cluster's certificates and passwords in its "vault". A "generation"
-is one certificate authority (CA) with one set of passwords, and a "rotation" replaces one generation by the next.
+is one certificate authority (CA) with one set of passwords. A "rotation" replaces one generation by the next, without
+an outage.
 
-The hosts have all passwords and their own certificates, but not the CA's private key. So what the hosts have is stored
-as the old generation of a rotation that has just begun. `secure.rotate_secrets` then finishes that rotation, without an
-outage.
+The hosts have all passwords and their own certificates, but not the CA's private key. So the old vault cannot be fully
+rebuilt, and a new CA is needed. This module reads the old generation from the hosts and adds a new generation, as if a
+rotation had just begun. `secure.rotate_secrets` then finishes that rotation.
 """
 
 from __future__ import annotations
@@ -39,24 +40,24 @@ from mesosctl.tasks.zookeeper.tls import KEYSTORE
 from mesosctl.templates.filters import sh
 
 REPLACED_VAULT_SUFFIX = ".before-recovery"
-"""The suffix of the copy that is kept if this machine had a vault that was not the cluster's."""
+"""The suffix of a backup copy of this machine's vault. The copy is made if that vault does not fit the cluster."""
 SECRET_FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "key.pem")
 """The files that are read from each host's configuration directory."""
 
 HostFiles = Mapping[str, str]
-"""The content of a host's `SECRET_FILES` and of ZooKeeper's `KEYSTORE`; "" for a missing one."""
+"""The contents of a host's `SECRET_FILES` and of ZooKeeper's `KEYSTORE`, by file name. A missing file is ""."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecoveryPlan(Plan):
     recovered: Vault | None = None
-    """The vault to store, or None if this machine has it already and only the rotation is left."""
+    """The vault to store. None if this machine has the vault already, and only the rotation remains to be done."""
     replaces: bool = False
-    """Whether this machine has a vault that is not the cluster's, and that will be replaced."""
+    """Whether the recovered vault will replace a stored vault that does not fit the cluster."""
     unreachable: Sequence[str] = ()
     """The hosts that cannot be reached. The rotation has to wait for them."""
     behind: Sequence[str] = ()
-    """If there is nothing to recover, the hosts that have older secrets than this machine."""
+    """The hosts that have older secrets than this machine. Set only if there is nothing to recover."""
 
 
 class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
@@ -71,8 +72,8 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 
     def __init__(self, *, pause: bool = False) -> None:
         self._pause = pause
-        # The safety checks to skip. This machine is known to lack the secrets, and with `pause` clients have time to
-        # get the new CA.
+        # The ids of the safety checks to skip. The first would complain that this machine lacks the secrets. The second
+        # warns that HTTPS clients do not trust the new CA, but `pause` gives them time to get it.
         self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -93,7 +94,8 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         mismatch = authority.check_machine_is_current(cluster, cas_by_host)
         usable = None if mismatch else stored
 
-        # Without the CA's key no certificate can be issued, so a rotation to a new CA has to begin.
+        # The stored vault may lack the CA's private key. No certificate can be issued without that key, so begin a
+        # rotation to a new CA.
         if usable and not usable.newest.authority.key:
             usable = vault.add_new_generation(replace(usable, hosts={}), cluster)
             context = context.with_cluster(apply_vault(cluster, usable)).with_resolved_cluster()
@@ -143,9 +145,10 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
 def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
     """Return a vault with the generations that the masters accept, followed by a new generation.
 
-    Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first. The files of one
-    master are enough. Even in an interrupted rotation the hosts are at most one step apart, so all of them accept what
-    any master uses.
+    Returns None if no master has intact files. Masters with the most common `ca.pem` are tried first.
+
+    The files of one master are enough, even after an interrupted rotation. The hosts go through the steps of a rotation
+    together, and are never more than one step apart. So every host accepts the credentials that any master uses.
     """
     masters = [files[host.name] for host in cluster.with_role(Role.MASTER) if host.name in files]
     agreeing = Counter(master["ca.pem"] for master in masters)
@@ -162,12 +165,14 @@ def rebuild_vault(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | N
 
 
 def add_host_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
-    """Return the vault with the hosts' present certificates, which stay in use until all hosts trust the new CA."""
+    """Return the vault with the hosts' present certificates added. They stay in use until all hosts trust the new
+    CA.
+    """
     hosts: dict[str, Certified] = {}
     for name, host_files in files.items():
         if certified := _read_certificate(host_files, recovered):
-            # Only a server's certificate is also valid for TLS clients. An agent's is filed under the agent's
-            # principal.
+            # The certificate of a ZooKeeper, master or Marathon host is also valid for TLS clients, and is stored under
+            # the host's name. An agent's certificate is not, and is stored under the agent's principal.
             is_for_clients_too = certificates.identifies_clients(certified.identity.certificate)
             hosts[name if is_for_clients_too else agent_principal(name)] = certified
     return replace(recovered, hosts={**recovered.hosts, **hosts})
@@ -178,12 +183,13 @@ def _parse_generations(
 ) -> tuple[Generation, ...]:
     """Return the generations that a master's files contain: one for each CA in its `ca.pem`, without the CA's key.
 
-    All files list the generations in the same order. A seed is the secret from which the agents' passwords are derived.
-    `seeds` has an entry for each generation, from the master's `SEEDS` file, or is empty without that file.
+    All files list the generations in the same order. `seeds` comes from the master's `SEEDS` file, and is empty if that
+    file is missing. It has an entry for each generation, with the secret that the agents' passwords are derived from.
     """
     credentials = json.loads(master["credentials"])["credentials"]
 
-    # If the inventory sets ZooKeeper's password itself, that password belongs to no generation, so generate one.
+    # Take ZooKeeper's passwords from the master's files, unless the inventory sets the password. A password from the
+    # inventory belongs to no generation, so the generations get a newly generated password instead.
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper_passwords = [login.partition(":")[2] for login in logins if login and has_generated_credentials(cluster)]
     if not zookeeper_passwords:
@@ -213,7 +219,7 @@ def _parse_generations(
 
 
 def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
-    """Return a host's certificate and key, or None unless they match and one of the vault's CAs has issued them."""
+    """Return a host's certificate and key. Return None if they do not match, or if no CA of the vault issued them."""
     pem = (files["certificate.pem"] + files["key.pem"]) or files[KEYSTORE]
     return certificates.adopt_certificate(held.parse_identity(pem), recovered.trusted)
 

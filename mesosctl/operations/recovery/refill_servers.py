@@ -1,8 +1,11 @@
 """Regains the quorum after most ZooKeeper servers were reinstalled or emptied.
 
-This is what `mesosctl recover quorum` does if it is given no hosts. The empty servers stay members, and copy the data
-of the "survivors", which still have it. Only as many empty servers are started as a quorum needs, so that they cannot
-elect an empty leader (see `tasks.zookeeper.minority`). Once there is a leader, an ordinary `bootstrap` does the rest.
+This is what `mesosctl recover quorum` does if it is given no hosts. The servers that still have their data are the
+"survivors". The empty servers stay members of the ensemble, and copy the data from the survivors.
+
+If all empty servers were started, they would have a majority, and could elect a leader without data. So only as many
+are started as the survivors need for a quorum. Once there is a leader, an ordinary `mesosctl bootstrap` starts the
+rest.
 """
 
 from __future__ import annotations
@@ -34,8 +37,8 @@ from mesosctl.tasks.zookeeper.minority import Minority
 OVERRIDDEN_CHECKS = ("zookeeper-data", "zookeeper-members")
 """The ids of the safety checks that this operation overrides.
 
-`zookeeper-members` would mistake an empty server that is configured, but not started yet, for an interrupted change of
-members.
+An empty server is first configured, and started only later. In between, the check `zookeeper-members` would wrongly
+report an interrupted change of members.
 """
 
 
@@ -68,7 +71,7 @@ class RefillServers(Operation[Refill, Outcome]):
     """Sets up just enough empty ZooKeeper servers for a quorum, and starts them with the survivors."""
 
     action = "recover quorum"
-    # No command's `--accept` is recommended when a safety check refuses this operation.
+    # If a safety check stops this operation, the error does not suggest overriding it with `--accept`.
     accepts_with = ""
 
     def plan(self, context: ClusterReader) -> Refill:
@@ -99,13 +102,14 @@ class RefillServers(Operation[Refill, Outcome]):
             raise RefillRefusal(plan, refused)
 
     def impact(self, plan: Refill, context: ClusterReader) -> Impact:
-        return Impact(is_watched=False)  # Marathon cannot answer, and no task is touched
+        # The apps are not checked afterwards: Marathon cannot answer without a quorum, and this operation touches no
+        # task.
+        return Impact(is_watched=False)
 
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         """Stop the empty servers, install those that a quorum needs, and start them together with the survivors."""
         servers = plan.servers
-        # An empty server that has only lost its disk may still be running. `RETRY_ADVICE` is the advice that is shown
-        # if a host fails.
+        # A server whose data was lost may still be running, so stop the empty servers first.
         run_steps(_select_hosts(context, servers.empty), make_stop_steps("zookeeper"), RETRY_ADVICE)
         run_steps(_select_hosts(context, servers.needed), _make_install_steps(), RETRY_ADVICE)
         run_steps(_select_hosts(context, (*servers.survivors, *servers.needed)), _make_start_steps(), RETRY_ADVICE)
@@ -115,13 +119,14 @@ class RefillServers(Operation[Refill, Outcome]):
 def _require_minority(context: ClusterReader) -> Minority:
     """Return which servers still have the data and which are empty.
 
-    Raises RefusedError if the ensemble has not lost its quorum to empty servers.
+    Raises RefusedError unless so many servers are empty that the survivors alone have no quorum.
     """
     cluster, facts = context.cluster, context.facts
     if servers := minority.find_minority(cluster, facts):
         return servers
 
-    # If the diagnosis finds another kind of disaster, raise that instead of the general error below.
+    # If the cluster is broken in another known way, raise the error for that case. It is more helpful than the general
+    # error below.
     refuse(disasters.diagnose(cluster, facts, context.unreachable))
     raise RefusedError(
         "ZooKeeper does not need empty servers to regain its quorum; nothing was changed",

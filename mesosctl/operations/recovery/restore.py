@@ -1,18 +1,15 @@
 """The operation behind `mesosctl restore`, which puts the apps, settings and volumes of a backup into a cluster.
 
-It stops the services that use ZooKeeper, writes the masters' and Marathon's state there, and starts them again. It then
-"fills" persistent volumes, which means that it copies the backup's data into them. Until its volumes are filled, an
-instance is "held": Marathon creates the volumes, but starts no task. Running the command again resumes an interrupted
-restore.
+The operation stops the services that use ZooKeeper, writes the masters' and Marathon's state to ZooKeeper, and starts
+the services again. It then "fills" persistent volumes, which means that it copies the backup's data into them. Until
+its volumes are filled, an instance is "held": Marathon creates the volumes, but starts no task. Running the command
+again resumes an interrupted restore.
 
 Whatever the cluster has and the backup lacks is lost. Each kind of loss causes a "refusal", which stops the restore
 unless the operator overrides it with `--accept ID`.
 
-Other words used here:
-
-- The "trash" is where an agent keeps the old contents of a replaced volume for a while.
-- "Outgrowing" is the move from the bundled runtime (mesosctl's own Mesos) to another Mesos. An `Arrival` is the backup
-  as adapted for that move, with a list of what will work differently.
+A backup from mesosctl's own implementation of Mesos can also be restored into a cluster that runs another Mesos. The
+module `outgrowing` first adapts the backup for that move.
 """
 
 from __future__ import annotations
@@ -81,48 +78,54 @@ class RestorePlan(Plan):
     resumed: bool
     """Whether this continues an interrupted restore."""
     others: list[str]
-    """The ZooKeeper trees of programs other than Mesos and Marathon that the backup has and the cluster lacks."""
+    """The ZooKeeper trees to restore for programs other than Mesos and Marathon.
+
+    These are the trees that are in the backup, but missing from the cluster.
+    """
     lost: trees.Lost
     """The apps and settings that the backup lacks, or has in another version."""
     empty_volumes: Sequence[str]
-    """Apps that will start with an empty volume, because no agent of this cluster has theirs."""
+    """The apps that will start with an empty volume, because no agent of this cluster has their old volume."""
     unsaved: Sequence[UnsavedInstance] = ()
     """The instances that will start empty because the backup is partial."""
     starts_zookeeper: bool = False
-    """Whether ZooKeeper has to be started first. If so, the plan knows nothing of its present data."""
+    """Whether ZooKeeper has to be started first. If so, the plan was made without reading ZooKeeper's data."""
     workloads: Workloads = field(default_factory=Workloads)
     """The tasks and volumes that the agents have now."""
     losses: Losses = field(default_factory=Losses)
     """The part of `workloads` that the restored Marathon will kill or release."""
     ending_runs: Sequence[tuple[str, str]] = ()
-    """The active job runs that the backup lacks, each as the id of the job and that of the run."""
+    """The active job runs that the backup lacks, as pairs of a job id and a run id."""
     filled: Sequence[SavedVolume] = ()
     """The volumes that will be filled from the backup.
 
     The other volumes in the backup still exist in the cluster, and keep their newer data.
     """
     only_fills: bool = False
-    """Whether an earlier restore has done everything but fill the volumes."""
+    """Whether an interrupted restore has already written the state, so that only the volumes remain to be filled."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    """By app id, the host on which each restored instance runs."""
+    """The hosts of each app's restored instances, by app id."""
     has_trash: bool = True
     """Whether the agents have a trash, in which they keep the old contents of a replaced volume for a while."""
     fills: Sequence[Fill] = ()
     """The size and the possible destination of each volume in `filled`."""
     cost: FillCost = field(default_factory=FillCost)
-    """What filling the volumes means for the agents' disks."""
+    """How much disk space the filled volumes need on the agents."""
     previous: Sequence[tuple[str, str]] = ()
-    """If there is no trash: the host and the path at which the old contents of each replaced volume are set aside."""
+    """Where the old contents of each replaced volume will be set aside, as pairs of a host and a path.
+
+    This applies only to agents without a trash.
+    """
     arrival: outgrowing.Arrival | None = None
-    """Set if the backup comes from the bundled runtime (mesosctl's own Mesos), and the cluster runs another."""
+    """The backup as adapted for another Mesos, or None if the cluster needs no such adaptation."""
 
     def trash_keeps_replaced(self, app: str) -> bool:
-        """Whether the disks of an app's volumes have room to keep the old contents, besides all the restored data."""
+        """Whether the disks of an app's volumes have room for both the restored data and the old contents."""
         volumes = (volume for volume in self.cost.replaced if volume.app == app)
         return all(volume.trash_keeps(self.cost.incoming_bytes(volume)) for volume in volumes)
 
     def trash_caveat(self, app: str) -> str:
-        """Return a warning to append in the plan if a disk with the app's volumes will be nearly full, or else ""."""
+        """Return a warning for the plan if a disk with the app's volumes will be nearly full. Otherwise return ""."""
         volumes = (volume for volume in self.cost.replaced if volume.app == app)
         caveats = (volume.trash_caveat(self.cost.incoming_bytes(volume)) for volume in volumes)
         return next(filter(None, caveats), "")
@@ -149,17 +152,17 @@ class Restore(Operation[RestorePlan, Restored]):
     """Restores one backup."""
 
     data: Data
-    """The backup's contents of ZooKeeper."""
+    """The ZooKeeper data in the backup."""
     made: str
     """When the backup was made."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
-    """The backup's data of persistent volumes, or None if it has none."""
+    """The contents of the persistent volumes in the backup, or None if the backup has no volumes."""
     unsaved: Sequence[UnsavedInstance] = ()
     """The instances whose volumes are missing from a partial backup."""
     replaced: Collection[str] = ()
-    """Apps and groups whose volumes are filled even if they still exist."""
+    """The apps and groups whose volumes are overwritten with the backup's data, even if the volumes still exist."""
     logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
     """The user names and Docker registries of the backup's cluster, whose credentials are not restored."""
     action = "restore"
@@ -195,14 +198,15 @@ class Restore(Operation[RestorePlan, Restored]):
             with znodes.open_zookeeper(context.cluster) as zookeeper:
                 present = trees.read_all(zookeeper, context.cluster)
 
-        # These are the other programs' trees that an interrupted restore was writing. None means that no restore was
-        # interrupted while it wrote to ZooKeeper.
+        # If a restore was interrupted while it wrote to ZooKeeper, this lists the other programs' trees that it was
+        # writing. Otherwise it is None.
         interrupted_trees = trees.find_interrupted_restore(present)
         question = f"Restore this into {context.cluster.name}?"
         arrival = self._adapt_if_outgrowing(context)
         backup = self._select_data(arrival)
 
-        # An earlier restore has written the state, and was interrupted while it filled the volumes.
+        # An earlier restore may have written the state, and been interrupted while it filled the volumes. In that case,
+        # only the filling remains.
         if interrupted_trees is None and (unfilled := self._select_unfilled(present)):
             no_losses = trees.Lost((), ())
             return RestorePlan(
@@ -229,9 +233,10 @@ class Restore(Operation[RestorePlan, Restored]):
         )
 
         lost = trees.find_losses(present, backup)
-        # An app that still has tasks is lost too, even if ZooKeeper no longer knows it.
+        # An app that is not in the backup is also lost if ZooKeeper no longer knows it, but agents still run its tasks.
         unknown_apps = {task.app for task in agent_losses.tasks if task.app} - trees.list_app_versions(backup).keys()
-        # Without a list of the agents, from ZooKeeper or from asking all of them, nobody can tell which volumes exist.
+        # To tell which volumes are missing, all agents must be known. Either ZooKeeper lists them, or all of them have
+        # answered.
         knows_agents = trees.list_agent_ids(present) or not workloads.unasked
 
         return RestorePlan(
@@ -288,8 +293,9 @@ class Restore(Operation[RestorePlan, Restored]):
         return instances.fit_instances(backup, present, workloads.summary, filling)
 
     def _select_unfilled(self, data: Data) -> list[SavedVolume]:
-        """Return the saved volumes that are still to be filled, because Marathon's state `data` holds their
-        instances.
+        """Return the saved volumes that still have to be filled.
+
+        These are the volumes whose instances are marked as held in `data`, which is Marathon's state.
         """
         if not self.saved:
             return []
@@ -297,7 +303,7 @@ class Restore(Operation[RestorePlan, Restored]):
         return [volume for volume in self.saved.volumes if volume.instance in held]
 
     def _plan_fills(self, cluster: Cluster, data: Data) -> list[Fill]:
-        """Return the size of each volume that is still to be filled in `data`, and where it is or may be created."""
+        """Return the size and the possible hosts of each volume that still has to be filled in the state `data`."""
         unfilled = self._select_unfilled(data)
         if not (unfilled and self.saved):
             return []
@@ -321,7 +327,8 @@ class Restore(Operation[RestorePlan, Restored]):
         if plan.starts_zookeeper:
             context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
         if plan.starts_zookeeper or context.shows_preview:
-            # Plan again: ZooKeeper could not be read before, or apps may have changed while the operator was asked.
+            # Plan again. Either ZooKeeper could not be read the first time, or apps may have changed while the operator
+            # was reading the plan.
             plan = self._build_plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
 
@@ -348,10 +355,12 @@ class Restore(Operation[RestorePlan, Restored]):
         return Restored(empty_volumes=apps_with_empty_volume, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: ClusterWriter) -> list[str]:
-        """Stop the services, write the backup to ZooKeeper, and start them again.
+        """Stop the services, write the backup to ZooKeeper, and start the services again.
 
-        Returns the apps that start with an empty volume. The masters are restored and started before Marathon's state
-        is written. Only they know the agents, and hence which tasks of the backup may still be running.
+        Returns the apps that start with an empty volume.
+
+        The masters are restored and started before Marathon's state is written. Writing that state requires knowing
+        which tasks of the backup may still be running. That depends on the list of agents, which only the masters have.
         """
         cluster, start_steps, backup = context.cluster, services.make_start_steps(), self._select_data(plan.arrival)
         secret_keys.install(context, self.keys)
@@ -394,7 +403,7 @@ class Restore(Operation[RestorePlan, Restored]):
         )
         if not self.saved:
             return
-        # Marathon cannot be asked if ZooKeeper has lost its data.
+        # If ZooKeeper has lost its data, Marathon does not answer. The test is then skipped.
         with context.apis() as apis, suppress(TransportError, Unavailable):
             try:
                 # This request only tests whether Marathon has the API for "residents", its instances with volumes.
@@ -408,7 +417,10 @@ class Restore(Operation[RestorePlan, Restored]):
 
 
 def check_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
-    """Raise RefusedError if the backup has apps, jobs or secrets of another kind of Marathon than the cluster's."""
+    """Raise RefusedError if the backup and the cluster have different implementations of Marathon.
+
+    A backup without apps, jobs and secrets is accepted in any case.
+    """
     if not (trees.list_app_versions(data) or trees.list_jobs(data) or trees.list_secrets(data)):
         return
     # Only the bundled Marathon has the `REGISTRY` node.
@@ -438,7 +450,7 @@ def _open_for_writing(context: ClusterWriter, what: str) -> Iterator[znodes.ZooK
 
 
 def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Raise MesosctlError if this machine has other ZooKeeper credentials than the cluster's services.
+    """Raise MesosctlError if this machine's ZooKeeper credentials differ from those that the services use.
 
     Without this check, the mismatch would show only after the services had been stopped.
     """
@@ -453,9 +465,10 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
 def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "nothing was changed") -> None:
     """Raise RestoreRefusal unless the operator has accepted everything that the restore would lose.
 
-    `made` is the time of the backup, and `result` tells in the message what has happened so far. A resumed restore has
-    already replaced the apps and settings, so their loss need not be accepted again. The loss of volumes must be
-    accepted again, because no volume is released before a restore ends.
+    `made` is the time of the backup. `result` goes into the error message, and says what has been changed so far.
+
+    A resumed restore has already replaced the apps and settings, so their loss need not be accepted again. The loss of
+    volumes must be accepted again, because no volume is released before a restore ends.
     """
     backup_advice = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
     fix = "set them up again afterwards" if plan.starts_zookeeper else backup_advice
