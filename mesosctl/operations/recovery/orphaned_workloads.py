@@ -178,21 +178,21 @@ def compute_losses(
         return not framework_id or owner in ("", framework_id)
 
     tasks = [task for task in workloads.tasks if task.framework_id not in abandoned]
-    predecessors = {task.framework_id for task in tasks if not is_own(task.framework_id)}
+    former_ids = {task.framework_id for task in tasks if not is_own(task.framework_id)}
     unknown_volumes = [volume for volume in workloads.volumes if not instances.has_volume(volume.id)]
     marathons = cluster.with_role(Role.MARATHON)
     return Losses(
-        tasks=tuple(task for task in tasks if task.framework_id in predecessors or not instances.has_task(task.id)),
+        tasks=tuple(task for task in tasks if task.framework_id in former_ids or not instances.has_task(task.id)),
         volumes=tuple(volume for volume in unknown_volumes if is_own(volume.framework_id)),
-        trash={name: kept for name, facts in context.facts.items() if (kept := _read_trash_retention(facts))},
+        trash={name: retention for name, facts in context.facts.items() if (retention := _read_trash_retention(facts))},
         too_full=workloads.too_full,
         trash_caveats=workloads.trash_caveats,
         ownerless=tuple(
             volume
             for volume in unknown_volumes
-            if not is_own(volume.framework_id) and volume.framework_id in (former, *predecessors)
+            if not is_own(volume.framework_id) and volume.framework_id in (former, *former_ids)
         ),
-        former_marathons=tuple(sorted(predecessors)),
+        former_marathons=tuple(sorted(former_ids)),
         unasked=workloads.unasked,
         may_have_volumes=any("mesos_role" in build_marathon_flags(cluster, host) for host in marathons),
     )
