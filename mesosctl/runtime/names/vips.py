@@ -1,11 +1,12 @@
 """Serves virtual IPs (VIPs) with HAProxy, for `mesos-names`, the service discovery daemon on each host.
 
-A VIP is a stable name and address for an app. Each VIP name gets its own address on this host, where HAProxy listens
-and balances the connections over the app's tasks. The addresses are in a separate network namespace, so that their
-ports cannot conflict with the host's. HAProxy connects to the tasks from the host's network.
+A VIP is a stable name and address for an app. Each VIP name gets its own address on this host. HAProxy listens at that
+address, and balances the connections over the app's tasks. The addresses are in a separate network namespace, so that
+their ports cannot conflict with the host's ports. HAProxy connects to the tasks from the host's network.
 
-A "route" has one port of a VIP and the tasks behind it (`upstreams`). A "slot" is a `server` line in HAProxy's
-configuration, which holds a task's host and port, or is empty. Slots can be filled and emptied without a reload.
+A "route" describes one port of a VIP and the tasks behind it (`upstreams`). The route's field `index` is the port
+number. A "slot" is a `server` line in HAProxy's configuration. A slot either holds a task's host and port, or is empty.
+Slots can be filled and emptied without a reload.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ class VipListener(NamedTuple):
 
     address: str
     backend: ProxyBackend
-    """The tasks. For a VIP, the `index` of the backend's route holds the port number."""
+    """The route of this port, and the slots that hold its tasks."""
 
     @property
     def layout(self) -> VipLayout:
@@ -46,6 +47,7 @@ class VipLayout(NamedTuple):
     is_checked: bool
     """Whether HAProxy makes health checks of the tasks."""
     slots: int
+    """The number of slots."""
 
 
 def probe_address(settings: NamesSettings) -> str:
@@ -57,11 +59,11 @@ def probe_address(settings: NamesSettings) -> str:
 
 
 def assign_addresses(names: Collection[str], present: Mapping[str, str], network: str) -> dict[str, str]:
-    """Return an address in `network` for each VIP name. `present` has the addresses that were assigned so far.
+    """Return an address in `network` for each VIP name. `previous` has the addresses that were assigned so far.
 
-    A name keeps its address, because clients cache it. A new name gets an address derived from its hash, or the next
-    free one, so a name that comes back usually gets the same address. If the network is full, the remaining names get
-    none.
+    A name keeps its address, because clients cache the address. A new name gets an address that is derived from a hash
+    of the name, or the next free address after that. So a name that is removed and added again usually gets the same
+    address. If the network is full, the remaining names get no address.
     """
     pool = ipaddress.IPv4Network(network)
     size = pool.num_addresses - 2  # without the network and broadcast addresses
@@ -83,8 +85,9 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
 def render_configuration(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
     """Yield the pieces of HAProxy's configuration: global settings, the probe VIP, and a section for each listener.
 
-    A client may keep its connections in a long-lived pool. So HAProxy's old workers have no time limit after a reload,
-    and idle connections have the longest timeout that HAProxy allows.
+    A client may keep its connections in a long-lived pool, so they must not be cut. Idle connections therefore have the
+    longest timeout that HAProxy allows. And after a reload, HAProxy's old worker processes may keep serving their
+    connections without a time limit.
     """
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
@@ -138,7 +141,8 @@ class VipBalancer(Haproxy):
         self._needs_reload = False
         """Whether the last update failed, so that HAProxy's state is unknown."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)  # HAProxy's chroot
-        # A previous HAProxy may still be running, to finish its connections. Its socket must not be used.
+        # A previous HAProxy may still be running to finish its connections. Delete its control socket, so that commands
+        # for the new HAProxy cannot reach it.
         Path(settings.run_dir, "master.sock").unlink(missing_ok=True)
 
     @property
@@ -171,7 +175,7 @@ class VipBalancer(Haproxy):
         self._backends = {listener.backend.name: listener.backend for listener in listeners}
 
     async def find_unreachable_tasks(self) -> set[Upstream]:
-        """Return the tasks that Marathon considers ready, but to which HAProxy cannot connect."""
+        """Return the tasks that Marathon considers ready, but that HAProxy cannot connect to."""
         failed = await self.list_down_servers() if self.has_vips else set()
         unreachable = set()
         for backend in self._backends.values():
@@ -181,7 +185,10 @@ class VipBalancer(Haproxy):
         return unreachable
 
     def retire(self) -> None:
-        """Tell HAProxy to stop listening and to exit after its last connection, so that a restart interrupts none."""
+        """Tell HAProxy to stop listening, and to exit after its last connection.
+
+        A restart of mesos-names thus interrupts no connection.
+        """
         if self._process:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGUSR1)

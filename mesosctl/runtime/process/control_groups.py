@@ -1,7 +1,7 @@
 """Helpers for Linux control groups (cgroups) that apply to both plain tasks and Docker containers.
 
-Sharing them ensures that both kinds of task get the same CPU weight for their `cpus`, and that their memory usage is
-reported in the same way.
+With the same helpers, both kinds of task get the same CPU weight for their `cpus`, and their memory usage is reported
+in the same way.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ def read_counters(file: Path) -> dict[str, int]:
 def read_memory_statistics(group: Path) -> dict[str, int | None]:
     """Return the fields of Mesos' ResourceStatistics that break down a cgroup's memory usage. Raises OSError.
 
-    Shared memory is reported as anonymous memory. The kernel counts it as cache, but cannot drop it to stay within the
-    cgroup's memory limit.
+    The kernel counts shared memory as cache. But unlike other cache, shared memory cannot be dropped to stay within the
+    cgroup's memory limit. So it is reported as anonymous memory here.
     """
     details = read_counters(group / "memory.stat")
     swap_file = group / "memory.swap.current"

@@ -1,8 +1,8 @@
 """Lets asyncio code wait for a process to exit, without reaping it.
 
-A pidfd is the cheapest way, but conda's Python is built without `os.pidfd_open`, kernels before 5.3 lack the call, and
-some seccomp profiles forbid it. In those cases a thread waits if the process is a child, and any other process is
-polled.
+The cheapest way is a pidfd, but that is not always available. conda's Python is built without `os.pidfd_open`, kernels
+before 5.3 lack the call, and some seccomp profiles forbid it. Without a pidfd, a child process is waited for in a
+thread, and any other process is polled.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ _POLL_SECONDS = 0.1
 def watch_exit(pid: int) -> asyncio.Future[None]:
     """Return a future that is done once the process is a zombie or gone. Cancel the future to stop watching.
 
-    A child's pid is not reused until the caller reaps it, so its process group and session can still be killed safely.
+    The process is not reaped, so the pid of a child cannot be reused yet. The caller can therefore safely kill the
+    child's process group and session, which are identified by that pid, and reap the child afterwards.
     """
     loop = asyncio.get_running_loop()
     exited: asyncio.Future[None] = loop.create_future()
@@ -55,7 +56,7 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
 
 
 def _wait_in_thread(pid: int, exited: Callable[[], object]) -> None:
-    """Start a thread that calls `exited` when a child process exits.
+    """Start a thread that calls `on_exit` when a child process exits.
 
     Raises ChildProcessError if the process is not a child, and RuntimeError if no thread can be started.
     """

@@ -19,11 +19,15 @@ _PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
 """libc's prctl(2).
 
-It is looked up at import, so that executors inherit it from the preloaded process that forks them.
+It is looked up at import time. Executors are forked from a process that has already imported this module, so they do
+not repeat the lookup.
 """
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
 _KILL_PASSES = 20
-"""How often a session's processes are listed and killed. One may fork while the others are being killed."""
+"""The most times that a session's processes are listed and killed.
+
+One pass may not suffice, because a process can fork while the others are being killed.
+"""
 _ZOMBIE_STATES = (b"Z", b"X")
 
 
@@ -36,7 +40,7 @@ class Process:
     session: int
     is_zombie: bool
     user_ticks: int
-    """The CPU time in user mode, in clock ticks. Like `system_ticks`, it includes that of exited children."""
+    """The CPU time in user mode, in clock ticks. Both this and `system_ticks` include the time of exited children."""
     system_ticks: int
     resident_pages: int
 
@@ -136,7 +140,7 @@ def adopt_orphans() -> None:
 def forgo_new_privileges() -> None:
     """Prevent this process and its descendants from gaining privileges (PR_SET_NO_NEW_PRIVS). Raises OSError.
 
-    That also keeps them from using cron and at, whose commands are setuid or setgid.
+    As a side effect, they cannot use `crontab` and `at`, because these programs are setuid or setgid.
     """
     if _prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl")
@@ -149,7 +153,10 @@ def children_of_self() -> set[int]:
 
 
 def sandbox_of(pid: int) -> str | None:
-    """Return the sandbox directory in a process's variable MESOS_DIRECTORY, or None without it. Raises OSError."""
+    """Return a process's sandbox directory from its variable MESOS_DIRECTORY, or None if that is unset.
+
+    Raises OSError.
+    """
     with open(f"/proc/{pid}/environ", "rb") as file:
         for variable in file.read().split(b"\0"):
             if variable.startswith(_SANDBOX_VARIABLE):
@@ -176,7 +183,8 @@ def signal_all(group: int | None, pids: Iterable[int], signal_number: int) -> No
 def kill_tree(pid: int) -> None:
     """Send SIGKILL to a process and its descendants, without listing all processes of the host.
 
-    That misses orphans. Call `kill_all` for the rest of the session once the process has exited.
+    This misses descendants whose parent has already exited. To kill those too, call `kill_all` once the process has
+    exited.
     """
     # Kill the top process first, so that it cannot notice the death of its descendants and report that as a failure.
     _kill((pid, *find_descendants(pid)))

@@ -1,8 +1,11 @@
-"""Defines how the agent asks for a new executor process, and sets that process up as a container.
+"""Defines how the Mesos agent asks for a new executor process, and sets that process up as a container.
 
-Executors are started by the fork server, a preloaded helper process of the agent (`executor/fork_server.py`). The two
-exchange `SpawnRequest`, `Spawned` and `Exited`, each as one datagram of JSON. The forked child then calls
-`apply_preparation`, which joins cgroups, creates namespaces and sets resource limits, before it becomes the executor.
+Executors are started by the fork server, a helper process of the agent that has the executors' code already loaded
+(`executor/fork_server.py`). The agent sends it a `SpawnRequest`, and gets `Spawned` and later `Exited` back. Each
+message is one datagram of JSON.
+
+Before the forked child becomes the executor, it calls `apply_preparation`. That function joins cgroups, creates
+namespaces and sets resource limits.
 """
 
 from __future__ import annotations
@@ -53,9 +56,9 @@ class Preparation(msgspec.Struct, frozen=True):
     """Whether the container has its own process ids, and a /proc that shows them."""
     no_new_privileges: bool = False
     runs_first: bool = False
-    """Whether the executor gets a higher CPU priority than the processes that it starts. This is not about order.
+    """Whether the executor gets a higher CPU priority than the processes that it starts.
 
-    Use this only for a process that has a CPU cgroup of its own.
+    Set this only if the container has a CPU cgroup of its own, so that the priority has no effect on other containers.
     """
 
 
@@ -78,7 +81,9 @@ class Spawned(msgspec.Struct, frozen=True, tag=True):
 
 
 class Exited(msgspec.Struct, frozen=True, tag=True):
-    """An executor and everything that it started have exited. `status` is encoded as by waitpid(2)."""
+    """Reports that an executor and everything that it started have exited. `status` is a wait status (see
+    waitpid(2)).
+    """
 
     container_id: str
     status: int
@@ -96,8 +101,8 @@ _HIGHEST_PRIORITY = -20
 def apply_preparation(preparation: Preparation) -> None:
     """Isolate the current process as `preparation` describes. Raises OSError and ValueError.
 
-    With a PID namespace, the call returns only in a grandchild. The original process waits for that grandchild, and
-    then exits with its status.
+    With a PID namespace, this function forks, and returns only in a grandchild. The original process waits until the
+    grandchild has exited, and then exits with the same status.
     """
     for group in dict.fromkeys(preparation.cgroups):
         _join_cgroup(group)
@@ -129,7 +134,8 @@ def _raise_priority() -> None:
 def _join_cgroup(group: str) -> None:
     """Move this process, which has one thread, into a control group."""
     try:
-        # With cgroup v1, `tasks` moves one thread. That avoids a global lock, which takes milliseconds to get.
+        # cgroup v1 has the file `tasks`, which moves only one thread. Unlike `cgroup.procs`, it needs no global lock,
+        # and getting that lock takes milliseconds.
         file = os.open(f"{group}/tasks", os.O_WRONLY)
     except FileNotFoundError:
         file = os.open(f"{group}/cgroup.procs", os.O_WRONLY)
@@ -143,7 +149,7 @@ def may_unshare() -> bool:
 
 
 def may_join(group: str) -> bool:
-    """Check whether processes can move into a control group. Being able to create it does not prove that."""
+    """Check whether processes can move into a control group. This can fail even if creating the group has worked."""
     return _works_in_child(lambda: _join_cgroup(group))
 
 
@@ -166,10 +172,10 @@ def bind_mount(mount: Mount) -> None:
 
 
 def _fork_into_pid_namespace() -> None:
-    """Fork twice into the new PID namespace, and return only in the second child.
+    """Fork twice into the new PID namespace, and return only in the grandchild, which becomes the executor.
 
-    The first child is the namespace's init process. It mounts /proc, reaps orphans, and exits when the second child
-    does. The calling process waits for it, and exits in the same way.
+    The child is the namespace's init process. It mounts /proc, reaps orphans, and exits when the grandchild exits. The
+    calling process waits for the child, and then exits with the child's status.
     """
     init_pid = os.fork()
     if init_pid:

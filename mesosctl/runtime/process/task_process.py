@@ -1,9 +1,10 @@
-"""Runs a task's command as a child of the command executor, and tracks all the processes that it starts.
+"""Runs a task's command as a child of the command executor, and tracks all the processes that the command starts.
 
 The command runs in the executor's sandbox, as the task's user, in a process group of its own. It stays in the
-executor's session unless it has a terminal (`tty_info`). The executor is a subreaper (prctl(2)): it inherits its
-orphaned descendants, so even a process that daemonizes remains its descendant. The task counts as ended only when all
-of these processes have exited.
+executor's session unless it has a terminal (`tty_info`).
+
+The executor is a subreaper (see prctl(2)): orphaned descendants become its children. So even a process that daemonizes
+remains a descendant of the executor. The task counts as ended only when all these descendants have exited.
 
 The module also has the helpers that turn a CommandInfo into a command line and an environment.
 """
@@ -50,17 +51,20 @@ class TaskProcess:
         self._is_stopping = False
         """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the command."""
         self._status: int | None = None
-        """The command's wait status, from its exit until the task's other processes are gone too."""
+        """The command's wait status. Set only after the command has exited, while the task's other processes are
+        awaited.
+        """
         self._kill_timeout: asyncio.TimerHandle | None = None
 
     def adopt_orphans(self) -> None:
-        """Become a subreaper, and count all descendants of this process as the task's. Raises OSError.
+        """Become a subreaper, and count all descendants of this process as part of the task. Raises OSError.
 
-        The process must therefore have no other children.
+        This process must therefore not start children for any other purpose.
         """
         adopt_orphans()
-        # Make SIGCHLD wake up the event loop through a pipe. The loop's `add_signal_handler` would do the same. But it
-        # would touch many memory pages that this process shares with the process that forked it, and so copy them.
+        # Make SIGCHLD wake up the event loop through a pipe. The loop's `add_signal_handler` would do the same, but
+        # costs memory. This process was forked, and `add_signal_handler` touches many pages that are still shared with
+        # the parent, so they would be copied.
         reader, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
         signal.signal(signal.SIGCHLD, _wake_up)
@@ -89,9 +93,10 @@ class TaskProcess:
         watch_exit(pid).add_done_callback(lambda _: self._on_command_exit(pid))
 
     async def run(self, command: CommandInfo) -> int:
-        """Run a check's command next to the task, and return its exit code, or 128 plus the signal that killed it.
+        """Run the command of a health check next to the task. Raises OSError, ValueError or LookupError.
 
-        If this is cancelled, the command's process group is killed. Raises OSError, ValueError or LookupError.
+        Return the command's exit code, or 128 plus the number of the signal that killed it. If this coroutine is
+        cancelled, the command's process group is killed.
         """
         pid = self._spawn(command)
         self._check_pids.add(pid)
@@ -113,7 +118,7 @@ class TaskProcess:
     def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
         """Start a command as the task's user, in a new process group, and return its pid.
 
-        With `terminal`, it also gets a new session, and the terminal becomes its input and output.
+        If `terminal` is given, the command also gets a new session, and the terminal becomes its input and output.
         """
         executable, arguments = command_line(command)
         environment = with_environment(self._environment, command.environment)
@@ -122,7 +127,8 @@ class TaskProcess:
         if terminal:
             executable, arguments = wrap_in_setsid(executable, arguments)
         elif not user_arguments and "/" in executable:
-            # Popen would do the same, but with four times the CPU time.
+            # Popen would do the same, but takes four times the CPU time. posix_spawn cannot switch the user or search
+            # PATH, so it is used only when neither is needed.
             return os.posix_spawn(
                 executable, arguments, environment, file_actions=_NO_INPUT, setpgroup=0, setsigdef=_IGNORED_BY_PYTHON
             )
@@ -206,7 +212,7 @@ def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
 
 
 def set_size(descriptor: int, tty: TTYInfo) -> None:
-    """Set the size of a terminal, if the message has one. Raises OSError."""
+    """Set the size of a terminal, if `tty` specifies a size. Raises OSError."""
     if tty.window_size:
         # struct winsize: rows and columns, then a size in pixels that Linux does not use.
         size = struct.pack("HHHH", tty.window_size.rows, tty.window_size.columns, 0, 0)
@@ -224,7 +230,10 @@ class Terminal:
     def __init__(self, tty: TTYInfo, user: str | None) -> None:
         """Open the terminal. Raises OSError and LookupError."""
         self._ours, self.end = open_terminal(tty, user)
-        """`end` is the slave side, which the task gets. `start_copying` closes the executor's copy of it."""
+        """`_ours` is the master side, which the executor reads. `end` is the slave side, which the task gets.
+
+        `start_copying` closes the executor's own descriptor of the slave side.
+        """
         os.set_blocking(self._ours, False)
 
     def start_copying(self) -> None:
@@ -257,7 +266,10 @@ SHELL = "/bin/sh"
 
 
 def command_line(command: CommandInfo) -> tuple[str, list[str]]:
-    """Return a command's program and its argument list, which begins with argv[0]. Raises ValueError if it has none."""
+    """Return a command's program and its argument list, which begins with argv[0].
+
+    Raises ValueError if the command has no `value`.
+    """
     if command.value is None:
         raise ValueError("The command has no value")
     if command.shell:
@@ -268,7 +280,8 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
 def _expose_proxy_settings(environment: Mapping[str, str]) -> None:
     """Write the task's proxy variables to an anonymous file (memfd) of this process, for `mesosctl doctor` to read.
 
-    The task's own environment in /proc is not reliable, because servers such as Redis and nginx overwrite it.
+    `mesosctl doctor` cannot rely on the task's environment in /proc, because servers such as Redis and nginx overwrite
+    that memory.
     """
     shown = (name for name in environment if name.endswith("_proxy") or name in ("MARATHON_APP_ID", "MESOS_TASK_ID"))
     text = "".join(f"{name}={environment[name]}\0" for name in shown)

@@ -1,7 +1,7 @@
-"""The small Mesos messages from which the others are built: ids, times, addresses, labels and so on.
+"""The small Mesos messages that the larger messages are built from: ids, times, addresses, labels and so on.
 
-The names are those of Mesos' `include/mesos/v1/mesos.proto`. The number in each `Annotated[...]` is the protobuf field
-number (see `wire`).
+The names are the same as in Mesos' `include/mesos/v1/mesos.proto`. The number in each `Annotated[...]` is the protobuf
+field number (see `wire.py`).
 """
 
 from __future__ import annotations

@@ -48,7 +48,8 @@ def decode(message: type[M], body: bytes, media_type: MediaType = MediaType.JSON
         decoded: M = _decoder(message).decode(body)  # type: ignore[assignment]
         return decoded
     except (msgspec.MsgspecError, RecursionError, UnicodeDecodeError):
-        # The fast decoder is strict. The slower one tolerates what Mesos does, and produces Mesos' error messages.
+        # msgspec's fast decoder is strict. Try again with the slower `from_json`, which accepts everything that Mesos
+        # accepts, and otherwise produces Mesos' error messages.
         return from_json(message, body)
 
 
@@ -72,7 +73,7 @@ def from_protobuf(message: type[M], data: bytes) -> M:
 def prepare_protobuf(message: type[WireMessage]) -> None:
     """Build the protobuf codec of a message type ahead of its first use.
 
-    That takes about 20 ms, or about 300 ms for the first type in a process.
+    Building a codec takes about 20 ms, or about 300 ms for the first type in a process.
     """
     from mesosctl.runtime.protocol import protobuf
 
