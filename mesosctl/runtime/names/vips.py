@@ -58,7 +58,7 @@ def probe_address(settings: NamesSettings) -> str:
     return str(ipaddress.IPv4Network(settings.vip_network).network_address)
 
 
-def assign_addresses(names: Collection[str], present: Mapping[str, str], network: str) -> dict[str, str]:
+def assign_addresses(names: Collection[str], previous: Mapping[str, str], network: str) -> dict[str, str]:
     """Return an address in `network` for each VIP name. `previous` has the addresses that were assigned so far.
 
     A name keeps its address, because clients cache the address. A new name gets an address that is derived from a hash
@@ -68,7 +68,7 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
     pool = ipaddress.IPv4Network(network)
     size = pool.num_addresses - 2  # without the network and broadcast addresses
     addresses = {
-        name: address for name, address in present.items() if name in names and ipaddress.ip_address(address) in pool
+        name: address for name, address in previous.items() if name in names and ipaddress.ip_address(address) in pool
     }
 
     taken = set(addresses.values())

@@ -55,7 +55,7 @@ def watch_exit(pid: int) -> asyncio.Future[None]:
     return exited
 
 
-def _wait_in_thread(pid: int, exited: Callable[[], object]) -> None:
+def _wait_in_thread(pid: int, on_exit: Callable[[], object]) -> None:
     """Start a thread that calls `on_exit` when a child process exits.
 
     Raises ChildProcessError if the process is not a child, and RuntimeError if no thread can be started.
@@ -65,7 +65,7 @@ def _wait_in_thread(pid: int, exited: Callable[[], object]) -> None:
         # If the process has been reaped or the loop is closed, nobody is waiting any more.
         with suppress(ChildProcessError, RuntimeError):
             os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
-            exited()
+            on_exit()
 
     # This call does not wait. It only raises ChildProcessError if the process is not a child.
     os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT | os.WNOHANG)

@@ -71,8 +71,8 @@ class TaskProcess:
         asyncio.get_running_loop().add_reader(reader, self._on_sigchld, reader)
         self._is_subreaper = True
 
-    def _on_sigchld(self, signals: int) -> None:
-        os.read(signals, _CHUNK_BYTES)
+    def _on_sigchld(self, wakeup_descriptor: int) -> None:
+        os.read(wakeup_descriptor, _CHUNK_BYTES)
         self._reap_and_finish()
 
     def start(self, task: TaskInfo) -> None:
