@@ -1,10 +1,11 @@
-"""Lets a rolling upgrade stop one old instance first, if the old instances leave no room for the new ones.
+"""Lets a rolling upgrade stop one old instance first, if the old instances leave no room for the new instances.
 
-By default, Marathon starts a new instance before it stops an old one. That alone could never upgrade an app that has
-one instance on every agent, a fixed host port on each, or most of the cluster's memory. So when nothing but the old
-instances keeps the new ones from starting, one old instance *gives way*. The app is then at most one instance short,
-and always has at least one that serves. Apps that state their own upgrade strategy, and apps with persistent volumes,
-are left alone.
+By default, Marathon starts a new instance before it stops an old instance. That is impossible for some apps, such as an
+app that uses the same host port on every agent, or that needs most of the cluster's memory. So if only the old
+instances keep a new instance from starting, one old instance *gives way*: it is stopped first.
+
+The app then lacks at most one instance, and at least one instance always keeps serving. This does not apply to apps
+that define their own upgrade strategy, or to apps with persistent volumes.
 """
 
 from __future__ import annotations
@@ -24,19 +25,23 @@ from mesosctl.shared.marathon_model import RunSpec, config_version
 from mesosctl.shared.marathon_model.stated_strategy import has_explicit_strategy
 
 _OFFER_WAIT_SECONDS = 3.0
-"""How long to wait for offers first, because a new instance that fits beside the old ones costs no capacity."""
+"""How long to wait for offers before stopping an old instance. An offer may yet have room for the new instance."""
 _WAIT_FACTOR_WITHOUT_OFFERS = 3
-"""How many times as long to wait if no offer has arrived. The cluster may be full, or offers may be on their way."""
+"""The wait is this many times longer if no offer has arrived at all.
+
+Marathon cannot tell whether the cluster is full, or whether the offers are still on their way.
+"""
 _TIMER_SLACK = 0.01
 """Added to the timer, so that the whole wait has certainly passed when the timer fires."""
 _MAX_CANDIDATES = 20
-"""The most old instances that are considered. Each one is costly, because it is tried against every agent."""
+"""At most this many old instances are considered. Each is costly, because it is tried against every agent."""
 
 
 class GivingWay:
-    """Chooses the old instance that must stop so that a new one can start.
+    """Chooses the old instance that must stop so that a new instance can start.
 
-    `reconcile` is called with the id of an app when it is time to examine that app again.
+    `view` tells whether instances are healthy and ready. `reconcile(app_id)` is called when an app should be examined
+    again.
     """
 
     def __init__(
@@ -50,10 +55,15 @@ class GivingWay:
         self._recheck_timers: dict[str, Timer] = {}
 
     def choose(self, desired: DesiredState, seconds_connected: float) -> Instance | None:
-        """Return the old instance to stop now so that a new one fits, or None if none should be stopped.
+        """Return the old instance to stop now so that a new instance fits, or None if none should be stopped.
 
-        An instance is chosen only if offers have had time to arrive, all launched new instances are ready, no old one
-        is already stopping, and the whole upgrade would fit once the old instances are gone.
+        `desired` has the app's new definition and its number of instances. `seconds_connected` is how long Marathon has
+        been connected to the master. An instance is chosen only if all of these are true:
+
+        - Offers have had time to arrive.
+        - All new instances that have been launched are ready.
+        - No old instance is already stopping.
+        - All new instances would fit once the old instances are gone.
         """
         app = desired.app
         is_rolling_upgrade = desired.replace
@@ -65,7 +75,8 @@ class GivingWay:
 
         if timer := self._recheck_timers.get(app.id):
             timer.cancel()
-        # A declined offer changes no instance, so without this timer nothing would cause the app to be examined again.
+        # Examine the app again after the wait. Nothing else would trigger that, because a declined offer changes no
+        # instance.
         self._recheck_timers[app.id] = self._clock.after(
             _OFFER_WAIT_SECONDS + _TIMER_SLACK, partial(self._recheck_app, app.id)
         )
@@ -76,11 +87,12 @@ class GivingWay:
         if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAIT_FACTOR_WITHOUT_OFFERS):
             return None
 
-        # Stopping an old instance would not help if the new ones cannot run for another reason: they crash, their
-        # definition is defective ("set aside"), or one of their secrets is unusable.
+        # Stopping an old instance would not help if the new instances cannot run for another reason. They may crash,
+        # their definition may be defective ("set aside"), or one of their secrets may be unusable.
         if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.find_secret_problem(app):
             return None
 
+        # Ignore fallbacks, which are unreachable instances that have already been replaced.
         instances = self._instances.list_by_app(app.id)
         launched = [instance for instance in instances if instance.task and not is_fallback(instance)]
         old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
@@ -89,8 +101,8 @@ class GivingWay:
             return None
 
         room = RoomForApp(self._launcher.matcher, app, offers, self._instances.placement(app), self._clock.now())
-        # If a new instance already fits, nothing must stop. An agent whose offer was declined may suit the app by now,
-        # because an old instance elsewhere has gone, so the app is queued again.
+        # If a new instance already fits, nothing must stop. An offer that was declined earlier may fit by now, because
+        # an old instance has stopped since then. Queue the app again, to get new offers.
         if room.suffices(count=1):
             self._launcher.enqueue(app)
             return None
@@ -102,23 +114,23 @@ class GivingWay:
         return next((instance for instance in candidates if room.suffices(count=1, without=[instance])), None)
 
     def _select_dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
-        """Return the old instances of which any one can be stopped while the app stays at most one instance short.
+        """Return the old instances that are candidates for being stopped.
 
-        `ready` is the number of ready new instances. In a rollback, the result is often only the instance of the failed
-        release, which has never passed its checks.
+        Stopping any single candidate leaves the app at most one serving instance short. In a rollback, the only
+        candidate is often the instance of the failed version, which has never passed its checks.
         """
         not_serving = [instance for instance in old if not self._is_serving(instance)]
         serving = ready + len(old) - len(not_serving)
         needed = max(1, min(desired.count, desired.count_before) - 1)
         if serving < needed:
             return ()
-        # If just enough instances serve, only one that does not serve can be spared.
+        # If exactly enough instances serve, only an instance that does not serve can be spared.
         dispensable = not_serving if serving == needed else old
-        # `select` puts them in the order in which they should be killed.
+        # `select` returns the instances in the order in which they should be killed.
         return select(desired.app, dispensable, _MAX_CANDIDATES)
 
     def _has_crashed(self, app: RunSpec) -> bool:
-        """Return whether a new instance is waiting because it has crashed. No working instance is stopped for it."""
+        """Return whether an instance of the app's new configuration has crashed, and now waits to be launched again."""
         series = (instance.crashes for instance in self._instances.list_by_app(app.id) if instance.task is None)
         return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 

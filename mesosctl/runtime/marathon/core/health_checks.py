@@ -1,26 +1,26 @@
 """Runs the health checks and readiness checks of Marathon's instances, and keeps their results.
 
 Marathon runs HTTP, HTTPS and TCP health checks itself, by sending a *probe* (a single request) to the task at each
-interval. Agents run the other kinds, report the results in status updates, and kill their unhealthy tasks themselves.
-For each task, each check that Marathon runs is in one of these states:
+interval. Agents run the other kinds of health check, report the results in status updates, and kill their unhealthy
+tasks themselves. For each task, each check that Marathon runs is in one of these states:
 
-    unheard    this Marathon leader has no result of a probe yet
-    excused    every probe so far has failed, but within the grace period; clients see the failure, but it doesn't count
+    unprobed   no probe has finished since this Marathon became the leader
+    excused    every probe so far has failed, but within the grace period; the API shows the failure, but nothing else
     alive      the last probe passed; the first probe that passes ends the grace period
-    failing    the last probe failed; `maxConsecutiveFailures` failures in a row kill the task, unless that is 0
+    failing    the last probe failed
 
 An instance is unhealthy if one check is failing, and healthy if all are alive. Otherwise its health is unknown.
 
-If a probe gets no connection, the network may be at fault rather than the task. Such a failure counts towards the kill
-(it is a *strike*) only if `host_sight.py` finds that Marathon can reach the host. Until a check has two such strikes,
-clients may still be sent to the task as a last resort; see `may_serve`.
+A *strike* is a failed probe that is blamed on the task. After `maxConsecutiveFailures` strikes in a row, the task is
+killed, unless that limit is 0. A bad HTTP response is always a strike. If a probe gets no connection, the network may
+be at fault instead. Such a failure is a strike only if Marathon can reach the task's host.
 
 Invariants:
 
 - A health check has either one timer or one probe under way, so a task that hangs cannot make probes pile up.
 - Results belong to a task, so an instance's next task inherits neither health nor failures.
-- Results are not stored. Under a new leader each check is unheard again, and a rolling upgrade does not rely on an old
-  instance until all its checks have been answered.
+- Results are not stored. Under a new leader, each check is unprobed again. A rolling upgrade does not rely on an old
+  instance while any of its checks is unprobed.
 
 A readiness check starts the first time that `ReadinessChecks.ready` is called for a task, and is repeated until it has
 passed once. It never kills a task.
@@ -46,10 +46,10 @@ from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 _FIRST_PROBE_DELAY_SECONDS = 5.0
 """The delay before the first health check of a running task, unless the check's interval is shorter."""
 _STRIKES_BEYOND_DOUBT = 2
-"""After this many strikes, failed connections are blamed on the task, and it no longer serves as a last resort.
+"""After this many strikes, `may_serve` no longer assumes that the network has caused a failed connection.
 
-One strike is not enough. The probe may have failed because of the network, which then recovered just before Marathon
-tested whether it can reach the host.
+One strike is not enough. The probe may have failed because of the network, and the network may have recovered just
+before Marathon tested the host.
 """
 _MAX_ERROR_CHARACTERS = 300
 """How much of an error message is kept."""
@@ -57,22 +57,22 @@ _replace = msgspec.structs.replace
 
 
 class _Watch:
-    """The state of one task's health checks. Each check is identified by its index in the app's `healthChecks`."""
+    """The state of one task's health checks. A check's `number` is its index in the app's `healthChecks`."""
 
     def __init__(self, check_count: int, started: float) -> None:
         self.started = started
         """When the task started, on the monotonic clock."""
         self.results: list[HealthResult | None] = [None] * check_count
         self.excused: dict[int, HealthResult] = {}
-        """The last failure of checks in their grace period. Clients see it, but it decides nothing."""
+        """The last failure of each check that is in its grace period. The API shows it, but it decides nothing."""
         self.unheard: set[int] = set()
-        """Checks run by Marathon that have not been answered yet."""
+        """The checks that Marathon runs itself, and whose first probe has not finished yet."""
         self.unconnected: set[int] = set()
         """Checks whose last probe got no connection."""
         self.strikes: dict[int, int] = {}
-        """For each failing check, its failures in a row that the network does not explain.
+        """For each failing check, its number of strikes in a row.
 
-        The value -1 makes the next failure count for nothing.
+        After a network fault this is -1, so that the next failure only brings the count back to 0.
         """
         self.timers: dict[int, Timer] = {}
 
@@ -80,8 +80,9 @@ class _Watch:
 class HealthChecks:
     """Tracks the health of all instances, and sends the probes of the checks that Marathon runs itself.
 
-    `failed` is called with an instance that must be killed, and the reason. `changed` is called with the id of an app
-    when the health of one of its instances has changed.
+    - `sight` tests whether Marathon can reach a host.
+    - `failed(instance, reason)` is called when an instance must be killed.
+    - `changed(app_id)` is called when the health of one of the app's instances has changed.
     """
 
     def __init__(
@@ -124,10 +125,14 @@ class HealthChecks:
         return True if results and None not in results else None
 
     def may_serve(self, instance: Instance, *, is_inherited: bool) -> bool:
-        """Return whether clients may still be sent to the instance as a last resort.
+        """Return whether the instance is probably still working, although Marathon may be unable to reach it.
 
-        That is so if each check passed when its probe last reached the instance. `is_inherited` means that an earlier
-        leader launched the instance. That leader's results are lost, so the instance gets the benefit of the doubt.
+        The load balancer and DNS send traffic to such an instance if the app has no better one. Every check must either
+        be alive, or have passed before and now fail only for lack of a connection. Such a failure is tolerated until
+        the check has `_STRIKES_BEYOND_DOUBT` strikes.
+
+        `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the checks
+        are assumed to have passed before.
         """
         has_health_checks = instance.app.checked
         if not has_health_checks:
@@ -164,7 +169,7 @@ class HealthChecks:
         return " ".join(first_cause[:_MAX_ERROR_CHARACTERS].split())
 
     def heard(self, instance: Instance) -> bool:
-        """Return whether all checks that Marathon runs on the instance have been answered at least once."""
+        """Return whether each check that Marathon runs on the instance has finished a probe, with any outcome."""
         if not instance.app.healthChecks:
             return True
         watch = self._watched.get(instance.task_id)
@@ -175,7 +180,8 @@ class HealthChecks:
         if not instance.app.healthChecks or instance.task_id in self._watched:
             return
 
-        # Times count from the task's start. A new leader probes an old task at once, and grants no new grace period.
+        # All times count from the task's start. So a new leader probes an older task at once, and does not restart its
+        # grace period.
         age = self._measure_run_time(instance)
         started = self._clock.monotonic() - age
         watch = self._watched[instance.task_id] = _Watch(len(instance.app.healthChecks), started)
@@ -187,7 +193,7 @@ class HealthChecks:
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
 
     def record_agent_result(self, instance: Instance, status: TaskStatus) -> None:
-        """Record the result of the check that the agent runs, if the status update carries one."""
+        """Record the result of the check that the agent runs, if the status update contains a result."""
         watch = self._watched.get(instance.task_id)
         number = next((n for n, check in enumerate(instance.app.healthChecks) if is_run_by_agent(check)), None)
         if watch and number is not None and status.healthy is not None:
@@ -213,7 +219,8 @@ class HealthChecks:
             return
 
         check = instance.app.healthChecks[probe.number]
-        # Do this first: an ignored or excused answer must neither end the checks nor leave an upgrade waiting.
+        # Do this before any early return. Otherwise the check would never be probed again, and an upgrade would keep
+        # waiting for its first probe.
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
         self._mark_heard(instance, watch, probe.number)
 
@@ -228,7 +235,7 @@ class HealthChecks:
             watch.unconnected.add(probe.number)
 
         cause = _describe_failure(result)
-        # Counting these failures would kill a slow starter every time, before it could become healthy.
+        # Counting failures in the grace period would kill a slow starter every time, before it could become healthy.
         if not alive and self._is_in_grace_period(watch, check, watch.results[probe.number]):
             now = self._clock.now()
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
@@ -243,14 +250,14 @@ class HealthChecks:
         if result.connected:
             judge(is_host_in_sight=True)
         else:
-            # Test whether the host can be reached at all. `judge` is called with the answer.
+            # Test whether Marathon can reach the host at all. `count_strike` is later called with the result.
             self._sight.check(instance, judge)
 
     def _measure_run_time(self, instance: Instance) -> float:
         """Return for how many seconds the instance's task has been running.
 
-        The start time comes from the agent, whose clock may differ, so the result is capped at the time since the
-        launch.
+        The start time comes from the agent, whose clock may be wrong. So the result is capped at the time since
+        Marathon launched the task.
         """
         assert instance.task is not None
         seconds_since_launch = self._instances.age(instance.task)
@@ -274,9 +281,9 @@ class HealthChecks:
         check = instance.app.healthChecks[number]
         target = _find_check_address(instance, check)
         if target is None:
-            # Without an address no answer can come, and an upgrade must not wait for one.
+            # Without an address no probe can be sent, so an upgrade must not wait for the first probe.
             self._mark_heard(instance, watch, number)
-        # Failed probes would kill an unreachable task before the time that its `unreachableStrategy` allows.
+        # Do not probe an unreachable task. The failures would kill it sooner than its `unreachableStrategy` allows.
         if target is None or instance.condition is not Condition.RUNNING:
             self._schedule_probe(watch, task_id, number, max(1, check.intervalSeconds))
             return
@@ -302,17 +309,15 @@ class HealthChecks:
         return has_never_passed and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
     def _mark_heard(self, instance: Instance, watch: _Watch, number: int) -> None:
-        """Note a check's first answer, and report the app as changed, because an upgrade may be waiting for the
-        answer.
-        """
+        """Note that a check is no longer unprobed. Report the app as changed, because an upgrade may wait for this."""
         if number in watch.unheard:
             watch.unheard.remove(number)
             self._changed(instance.app_id)
 
     def _record_result(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
-        """Update the result of one check, and publish events if the check or the instance has changed its health.
+        """Update the result of one check, and publish events if the health of the check or the instance has changed.
 
-        Only changes are reported, because otherwise every probe would cause a reconciliation.
+        Only changes are reported. Otherwise every probe would make Marathon examine the whole app again.
         """
         now = self._clock.now()
         health_before = self.healthy(instance)
@@ -340,9 +345,9 @@ class HealthChecks:
             self._changed(instance.app_id)
 
     def _judge_failure(self, probe: Probe, failure: HealthResult | None, is_host_in_sight: bool) -> None:
-        """Count a failed probe as a strike, unless the network explains it, and kill the task at its limit.
+        """Count a failed probe as a strike, unless the network explains it. Kill the task after too many strikes.
 
-        `failure` is the check's result as it was recorded for this probe. `is_host_in_sight` tells whether Marathon
+        `failure` is the check's result as it was recorded for this probe. `is_host_reachable` tells whether Marathon
         could reach the task's host.
         """
         instance = self._instances.find_by_task(probe.task_id)
@@ -374,7 +379,10 @@ class HealthChecks:
 
 
 def _is_failed_check(status: TaskStatus) -> bool:
-    """Return whether a status reports a failure of the agent's check. In the grace period, `healthy` is unset."""
+    """Return whether a status reports that the agent's health check has failed.
+
+    During the grace period, the agent reports a failure with `healthy` unset.
+    """
     is_about_health = status.reason is TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
     return status.healthy is False or (status.healthy is None and is_about_health)
 
@@ -384,7 +392,7 @@ def _describe_failure(result: ProbeResult) -> str:
 
 
 def _compute_pod_health(instance: Instance) -> bool | None:
-    """Return whether all checked containers of a pod are healthy, as their agent reports it; None if unknown."""
+    """Return whether all of a pod's containers with a health check are healthy, or None if that is unknown."""
     assert isinstance(instance.app, Pod)
     checked = {container.name for container in instance.app.containers if container.healthCheck}
     reported = [_get_container_health(task) for task in instance.tasks if task.container in checked]
@@ -394,14 +402,14 @@ def _compute_pod_health(instance: Instance) -> bool | None:
 
 
 def _get_container_health(task: InstanceTask) -> bool | None:
-    """Return the health that the agent last reported for a pod's container. A finished one counts as healthy."""
+    """Return the health that the agent last reported for a pod's container. A finished container counts as healthy."""
     if task.condition is Condition.FINISHED:
         return True
     return task.status.healthy if task.status else None
 
 
 def _has_probe_passed(check: AppHealthCheck, result: ProbeResult) -> bool | None:
-    """Return whether a probe has passed, or None if its answer is to be ignored."""
+    """Return whether a probe has passed, or None for a 1xx status if the check asks to ignore those."""
     if check.protocol == "TCP":
         return result.connected
     if not result.connected or result.status is None:
@@ -434,7 +442,9 @@ class ReadinessChecks:
         self._timers: dict[tuple[str, int], Timer] = {}
 
     def ready(self, instance: Instance) -> bool:
-        """Return whether the instance has passed all its readiness checks, and start those not yet started."""
+        """Return whether the instance has passed all its readiness checks. Also start the checks that have not
+        begun.
+        """
         ready = True
         for number, check in enumerate(instance.app.readinessChecks):
             key = (instance.task_id, number)
@@ -446,7 +456,7 @@ class ReadinessChecks:
         return ready
 
     def has_passed(self, instance: Instance) -> bool:
-        """Return whether the instance has passed all its readiness checks. Unlike `ready`, this starts none."""
+        """Return whether the instance has passed all its readiness checks. Unlike `ready`, this starts no checks."""
         keys = ((instance.task_id, number) for number in range(len(instance.app.readinessChecks)))
         return all(key in self._results and self._results[key].ready for key in keys)
 
@@ -477,7 +487,7 @@ class ReadinessChecks:
             return
 
         check = instance.app.readinessChecks[probe.number]
-        # Unless the check asks to preserve the response, an empty result takes its place.
+        # The API shows the response only if the check asks for that. Otherwise an empty result stands in for it.
         preserved_response = result if check.preserveLastResponse else ProbeResult(connected=False)
         ready = result.status in check.httpStatusCodesForReady
         self._results[key] = ReadinessResult(
@@ -540,7 +550,7 @@ def _find_check_address(instance: Instance, check: AppHealthCheck) -> tuple[str,
         addresses = instance.task.addresses
         return (addresses[0], check.port) if addresses else None
     if check.port is not None:
-        # The address is preferred: a host name that Marathon cannot resolve would get healthy tasks killed.
+        # Prefer the agent's IP address. If Marathon could not resolve its host name, healthy tasks would be killed.
         return instance.agent.address or instance.agent.host, check.port
     return _find_port_address(instance, check.portIndex or 0)
 
@@ -548,7 +558,8 @@ def _find_check_address(instance: Instance, check: AppHealthCheck) -> tuple[str,
 def _find_port_address(instance: Instance, index: int) -> tuple[str, int] | None:
     """Return the host and port at which one of the instance's ports is reached, or None if they are not known.
 
-    This is the agent's address if the port has a host port, and otherwise the address in the container's own network.
+    If the port is mapped to the host, these are the agent's address and the host port. Otherwise they are the
+    container's own address and port.
     """
     if instance.agent is None or instance.task is None or index >= len(instance.app.ports):
         return None

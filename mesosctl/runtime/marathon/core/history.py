@@ -22,17 +22,17 @@ from mesosctl.shared.marathon_model import Pod, format_version
 
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30
-"""Incidents have a limit of their own, so that they never push out the changes that caused them."""
+"""Incidents have a separate limit, so that many incidents never push the change that caused them out of the history."""
 MAX_ENDED_TASKS = 10
 MAX_REMOVED_APPS = 100
-"""For how many removed apps the history is kept, so that one can still see who removed them."""
+"""The histories of this many removed apps are kept, so that users can still see who removed an app."""
 WRITE_INTERVAL_SECONDS = 5.0
 _REPEAT_SECONDS = 3600.0
 """An incident that recurs after a longer pause than this is a new event, not a repetition."""
 _OUTAGE_SECONDS = 10.0
-"""Lost tasks that are further apart than this belong to different outages.
+"""Tasks that are lost more than this long apart belong to different outages.
 
-The master reports all tasks of a lost agent together.
+The master reports all tasks of a lost agent at once, so a short time is enough.
 """
 _MAX_CHARACTERS = 400
 _replace = msgspec.structs.replace
@@ -69,10 +69,10 @@ class Histories:
         """Ids of removed apps, the oldest first."""
         self._unsaved: set[str] = set()
         self._is_pausing = False
-        """Whether incidents were written recently, so that further ones must wait for the next periodic write."""
+        """Whether incidents were written recently, so that further incidents must wait for the next periodic write."""
 
     def load(self, histories: Mapping[str, AppHistory]) -> None:
-        """Continue with the histories from the store, including those of apps that no longer exist."""
+        """Continue with the histories from the store, including the histories of apps that no longer exist."""
         self._apps = dict(histories)
         removed = [app_id for app_id in histories if not self._exists(app_id)]
         self._removed = dict.fromkeys(sorted(removed, key=lambda app_id: _get_last_change_time(histories[app_id])))
@@ -84,9 +84,10 @@ class Histories:
         return self._apps.get(app_id) or AppHistory()
 
     def add(self, events: Iterable[tuple[str, HistoryEvent]]) -> list[HistoryChanged]:
-        """Add changes, given as pairs of an app id and an event, and return what the caller must store.
+        """Add changes to the histories, and return the records that the caller must store.
 
-        If too many removed apps have a history, the oldest of these histories are deleted.
+        `events` has pairs of an app id and a change. If too many removed apps have a history, the oldest of these
+        histories are deleted.
         """
         changed: dict[str, AppHistory | None] = {}
         for app_id, event in events:
@@ -117,8 +118,9 @@ class Histories:
     ) -> None:
         """Add an incident of a launched instance to its app's history, and have the history stored.
 
-        If the incident repeats a recent one that happened after the app's last change, the two are merged and counted.
-        For a pod, `task` is the task of the container concerned. `by` is the user who caused the incident, if any.
+        If the same incident has happened recently, and the app has not changed since, the two become one event with a
+        count. For a pod, `task` is the task of the affected container. `by` is the user who caused the incident, if
+        any.
         """
         place = next(
             (candidate for candidate in list_task_places(instance) if task is None or candidate.task_id == task.id),
@@ -142,14 +144,14 @@ class Histories:
             )
         self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])
 
-        # Do not wait: this Marathon may be the next thing that the host stops.
+        # Store a shutdown at once. This Marathon may run on the same host, and may be stopped next.
         if kind is EventKind.SHUTDOWN:
             self._store([instance.app_id])
         else:
             self._save_soon(instance.app_id)
 
     def note_lost_volumes(self, instance: Instance) -> None:
-        """Record that an instance's volumes were given up, which means that its successor starts with empty ones."""
+        """Record that an instance's volumes were given up. The instance that replaces it starts with empty volumes."""
         # `site` is the instance's confirmed reservation, with its agent.
         if instance.site and instance.goal is not Goal.DECOMMISSIONED:
             message = f"its volume on {instance.site.agent.host} was given up"
@@ -161,8 +163,9 @@ class Histories:
         self._add_volume_event(instance, EventKind.VOLUME_FILLED, f"its volume{on_host} was filled with saved data")
 
     def last_volume_loss(self, app_id: str) -> HistoryEvent | None:
-        """Return the last loss of an app's volumes, unless they have since been refilled or the app was created
-        anew.
+        """Return the last loss of an app's volumes, or None.
+
+        A loss no longer counts once the volumes have been refilled, or the app has been removed or created again.
         """
         for event in reversed(self.get_history(app_id).changes):
             if event.kind == EventKind.VOLUME_LOST:
@@ -174,7 +177,8 @@ class Histories:
     def _add_volume_event(self, instance: Instance, kind: EventKind, message: str) -> None:
         """Add an event about the instance's volumes, and store it at once.
 
-        The event is kept among the changes, so that the crashes which an empty volume may cause cannot push it out.
+        The event counts as a change, not as an incident. An empty volume may cause many crashes, and those would push
+        an incident out of the history.
         """
         event = HistoryEvent(self._clock.now(), kind.value, message, None, instance.app.version)
         self._effects.persist(self.add([(instance.app_id, event)]), lambda: None)
@@ -182,17 +186,17 @@ class Histories:
     def record_ended_tasks(self, instance: Instance) -> None:
         """Remember where the instance's tasks ran, so that their logs can be found.
 
-        This causes no write of its own. It is stored along with the app's next event.
+        This does not write to the store. The places are stored along with the app's next event.
         """
         if instance.task and (history := self._apps.get(instance.app_id)):
             places = list_task_places(instance)
-            # All containers of a pod are kept, even if they are more than the limit.
+            # Keep all containers of a pod, even if there are more of them than the limit allows.
             kept_count = max(MAX_ENDED_TASKS, len(places))
             ended = (*history.ended, *places)[-kept_count:]
             self._apps[instance.app_id] = _replace(history, ended=ended)
 
     def _save_soon(self, app_id: str) -> None:
-        """Store the app's history now or, if there was a recent write, with the next periodic one."""
+        """Store the app's history now. If there was a recent write, wait for the next periodic write instead."""
         self._unsaved.add(app_id)
         if not self._is_pausing:
             self._save_periodically()
@@ -210,7 +214,7 @@ class Histories:
 
 
 def list_task_places(instance: Instance) -> list[TaskPlace]:
-    """Return where each of the instance's current tasks runs."""
+    """Return where each of the instance's current tasks runs: the ids and the host that locate its logs."""
     if instance.agent is None:
         return []
     return [
@@ -228,7 +232,7 @@ def list_task_places(instance: Instance) -> list[TaskPlace]:
 
 
 def _is_repetition(event: HistoryEvent, earlier: HistoryEvent) -> bool:
-    """Return whether the event repeats the earlier one. Messages are not compared, as they often contain ids."""
+    """Return whether `event` repeats `earlier`. Messages are not compared, because they often contain ids."""
     if event.kind == EventKind.LOST and not _is_same_outage(event, earlier):
         return False
     return (event.kind, event.version, event.by, event.exit_status) == (

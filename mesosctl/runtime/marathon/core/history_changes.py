@@ -1,10 +1,10 @@
 """Turns deployments into events for the history of each app and pod (see `history.py`).
 
-There are events for the start of a deployment, which describe what changes in each app, and for its success or
-cancellation. The functions return pairs of an app id and an event, as `Histories.add` takes them.
+When a deployment starts, each affected app gets an event that describes its change. Each gets another event when the
+deployment succeeds or is cancelled. The functions return pairs of an app id and an event, for `Histories.add`.
 
-Every user who can log in can read the history, and commands, labels and environments may contain secrets. So an event
-lists the names of the fields that changed, but shows old and new values only for numbers and images.
+Every user who can log in can read the history, but commands, labels and environment variables may contain secrets. So
+an event lists the names of the fields that changed, and shows old and new values only for numbers and images.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from mesosctl.shared.marathon_model import RunSpec, config_version, parse_versio
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED_APPS = 100
-"""For how many apps of a cancelled deployment the current problem is looked up and added to the event."""
+"""A cancellation's event includes the app's current problem, but only for this many apps of one deployment."""
 _MAX_CHARACTERS = 100
 _IGNORED_VERSION_FIELDS = ("version", "versionInfo")
 _IMAGE_PATH_SUFFIXES = ("container.docker.image", ".image.id")
@@ -57,7 +57,7 @@ def make_start_events(
             kind = EventKind.ROLLED_BACK if app_id in rolled_back_ids else EventKind.CHANGED
             listed = ", ".join(f"{name}{values}" for name, values in fields.items())
             message = f"{kind.replace('-', ' ')} {listed}"
-        # The configuration is the same, but has a new version, which is how a restart is requested.
+        # A restart is requested by giving an unchanged configuration a new version.
         elif config_version(old) != config_version(new):
             kind, message = EventKind.RESTARTED, "restarted"
         else:
@@ -66,9 +66,10 @@ def make_start_events(
 
 
 def _is_parked(spec: RunSpec) -> bool:
-    """Return whether the app is parked: `mesosctl app apply` has marked it with a label, and keeps it at 0 instances.
+    """Return whether the app is parked: `mesosctl app apply` keeps it at 0 instances, and marks it with a label.
 
-    That command creates every app with volumes in this state, to keep the volumes safe.
+    That command first creates an app with volumes in this state, and starts it with a second deployment. Cancelling the
+    second deployment then does not destroy the app and its volumes.
     """
     return "MESOSCTL_SUSPENDED_BY" in spec.labels
 
@@ -81,7 +82,9 @@ def _is_unparked(old: RunSpec, new: RunSpec) -> bool:
 
 
 def make_finish_events(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
-    """Return an event for each app of a deployment that has succeeded, with the time that it took."""
+    """Return an event for each app of a deployment that has succeeded. The message says how long the deployment
+    took.
+    """
     message = f"deployment finished after {format_duration(round(now - parse_version(deployment.version)))}"
     event = _make_event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
@@ -116,9 +119,10 @@ def _make_event(
 
 
 def _find_differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
-    """Yield the dotted path of each place at which two JSON values differ, with the values that may be shown.
+    """Yield a pair for each place at which two JSON values differ.
 
-    The second item is a text such as " (1 → 2)", or "" if the values must not be shown.
+    A pair has the dotted path of the place, and a text such as " (1 → 2)". The text is empty if the values must not be
+    shown.
     """
     if old == new or path in _IGNORED_VERSION_FIELDS:
         return

@@ -1,12 +1,13 @@
 """Distinguishes a task that does not answer from a host that Marathon cannot reach.
 
-A health check that gets no connection says nothing about the task if the network between Marathon and the host is at
-fault. So after such a failure, `health_checks.py` has Marathon connect to the port of the Mesos agent on that host. If
-that succeeds, the host is *in sight* and the task is to blame. Otherwise the host is *out of sight*.
+If a health check gets no connection, the network between Marathon and the host may be at fault, and not the task. So
+after such a failure, Marathon connects to the port of the Mesos agent on that host. If that succeeds, the host is
+reachable and the task is to blame.
 
-A firewall may block the agent's port permanently, and that must not keep Marathon from killing tasks that hang. So the
-port is also tried when a task on the host answers, which proves that the network works. If the port fails twice in a
-row at such a time, it is considered firewalled and is no longer used as evidence.
+A firewall may block the agent's port permanently. The host would then always seem unreachable, and Marathon would never
+kill its hanging tasks. To detect this, the port is also tested right after a task on the host has answered, when the
+network is known to work. If two of these tests fail, the port is considered firewalled, and the host is assumed to be
+reachable.
 """
 
 from __future__ import annotations
@@ -38,14 +39,14 @@ class HostSight:
         self._open: set[str] = set()
         """Agents whose port has accepted a connection."""
         self._failed_once: set[str] = set()
-        """Agents whose port has failed at least once, although a task on their host had just answered."""
+        """Agents whose port has failed a test at least once, right after a task on their host had answered."""
         self._firewalled_at: dict[str, float] = {}
-        """Agents whose port is considered firewalled, each with the time of the latest such failure.
+        """Agents whose port is considered firewalled, each with the time of the latest failed test.
 
-        One failure is not enough, because a network fault may have begun just after the task answered.
+        One failed test is not enough, because a network fault may have begun just after the task answered.
         """
         self._waiting: dict[str, list[Callable[[bool], None]]] = {}
-        """The callbacks for each connection that is under way."""
+        """For each connection attempt that is under way, the callbacks that wait for its result."""
 
     def note_port(self, agent_id: str, port: int) -> None:
         self._ports[agent_id] = port
@@ -53,7 +54,8 @@ class HostSight:
     def with_agent_port(self, instance: Instance) -> Instance:
         """Return the instance with its agent's port filled in.
 
-        The port is stored with the instance for a later leader, which may get no offer from that agent.
+        Marathon learns the port from the agent's offers. It is stored with the instance, because the next leader may
+        get no offer from that agent.
         """
         port = self._ports.get(instance.agent.id) if instance.agent else None
         if instance.task is None or port in (None, instance.task.agent_port):
@@ -72,9 +74,9 @@ class HostSight:
             self._connect(instance, partial(self._count_port_failure, agent_id))
 
     def check(self, instance: Instance, then: Callable[[bool], None]) -> None:
-        """Call `then` with True if the instance's host is in sight, and with False if it is not.
+        """Call `then(True)` if Marathon can reach the instance's host, and `then(False)` if it cannot.
 
-        If the agent's port is unknown or firewalled, there is no way to tell, and the host is assumed to be in sight.
+        If the agent's port is unknown or firewalled, there is no way to tell, and the host is assumed to be reachable.
         """
         assert instance.agent
         if instance.agent.id in self._firewalled_at:
@@ -106,8 +108,8 @@ class HostSight:
     def _connect(self, instance: Instance, then: Callable[[bool], None]) -> bool:
         """Connect to the port of the instance's agent, and later call `then` with whether that succeeded.
 
-        Callers that ask while a connection is under way share its result. Return False, and never call `then`, if the
-        port is unknown.
+        If a connection attempt is already under way, `then` gets the result of that attempt. If the port is unknown,
+        return False and never call `then`.
         """
         agent, task = instance.agent, instance.task
         assert agent
