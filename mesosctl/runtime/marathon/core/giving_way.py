@@ -82,8 +82,8 @@ class GivingWay:
         )
 
         offers = [declined.offer for declined in self._launcher.list_declined_offers(app.id)]
-        since_backoff = self._launcher.seconds_ready(app.id) or 0.0
-        waited = min(seconds_connected, since_backoff, self._instances.seconds_unchanged(app.id))
+        seconds_waiting_for_offer = self._launcher.seconds_ready(app.id) or 0.0
+        waited = min(seconds_connected, seconds_waiting_for_offer, self._instances.seconds_unchanged(app.id))
         if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAIT_FACTOR_WITHOUT_OFFERS):
             return None
 
@@ -113,19 +113,21 @@ class GivingWay:
             return None
         return next((instance for instance in candidates if room.suffices(count=1, without=[instance])), None)
 
-    def _select_dispensable(self, desired: DesiredState, old: Sequence[Instance], ready: int) -> Sequence[Instance]:
+    def _select_dispensable(
+        self, desired: DesiredState, old: Sequence[Instance], ready_new_count: int
+    ) -> Sequence[Instance]:
         """Return the old instances that are candidates for being stopped.
 
         Stopping any single candidate leaves the app at most one serving instance short. In a rollback, the only
         candidate is often the instance of the failed version, which has never passed its checks.
         """
         not_serving = [instance for instance in old if not self._is_serving(instance)]
-        serving = ready + len(old) - len(not_serving)
-        needed = max(1, min(desired.count, desired.count_before) - 1)
-        if serving < needed:
+        serving_count = ready_new_count + len(old) - len(not_serving)
+        needed_count = max(1, min(desired.count, desired.count_before) - 1)
+        if serving_count < needed_count:
             return ()
         # If exactly enough instances serve, only an instance that does not serve can be spared.
-        dispensable = not_serving if serving == needed else old
+        dispensable = not_serving if serving_count == needed_count else old
         # `select` returns the instances in the order in which they should be killed.
         return select(desired.app, dispensable, _MAX_CANDIDATES)
 

@@ -246,12 +246,12 @@ class HealthChecks:
             return
 
         self._publish(events.failed_health_check(instance, check))
-        judge = partial(self._judge_failure, probe, watch.results[probe.number])
+        count_strike = partial(self._judge_failure, probe, watch.results[probe.number])
         if result.connected:
-            judge(is_host_in_sight=True)
+            count_strike(is_host_in_sight=True)
         else:
             # Test whether Marathon can reach the host at all. `count_strike` is later called with the result.
-            self._sight.check(instance, judge)
+            self._sight.check(instance, count_strike)
 
     def _measure_run_time(self, instance: Instance) -> float:
         """Return for how many seconds the instance's task has been running.
