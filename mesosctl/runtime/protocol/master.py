@@ -1,8 +1,10 @@
 """The messages of the master's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.master`.
 
-The number in each `Annotated[...]` is the protobuf field number (see `wire`). A field whose default is `written(...)`
-appears in JSON even when it has that default. That is why the lists of agents, frameworks, executors and tasks are
-always present, even if empty.
+The number in each `Annotated[...]` is the protobuf field number (see `wire.py`). Each enum member is declared with two
+values: its name for JSON, and its number for protobuf.
+
+Normally a field is left out of the JSON when it has its default. `written(...)` declares a default that is written
+anyway. So the lists of agents, frameworks, executors and tasks are always present, even if empty.
 """
 
 from __future__ import annotations

@@ -1,8 +1,10 @@
 """HTTP content negotiation for the Mesos APIs: chooses JSON, protobuf or RecordIO from a request's headers.
 
-Unacceptable headers raise `Refusal` with the HTTP status and text that Apache Mesos uses. The master's APIs and the
-executor API accept one message per request. The agent's operator API also accepts and returns RecordIO streams. For
-those, the headers `Message-Content-Type` and `Message-Accept` give the encoding of the messages inside.
+Unacceptable headers raise `Refusal` with the HTTP status and text that Apache Mesos uses.
+
+The master's APIs and the executor API accept one message per request. The agent's operator API also accepts and returns
+streams of messages, in the format RecordIO. The headers `Message-Content-Type` and `Message-Accept` give the encoding
+of the messages inside such a stream.
 """
 
 from __future__ import annotations
@@ -94,7 +96,10 @@ def accepts(header: str | None, media_type: MediaType) -> bool:
 
 
 def _parse_quality(parameters: list[str]) -> float:
-    """Return the `q` among the parameters of a media range, 1 if there is none, 0 if it is not a number."""
+    """Return the quality value `q` from the parameters of a media range.
+
+    Return 1 if there is no `q`, and 0 if its value is not a number.
+    """
     for parameter in parameters:
         name, _, value = parameter.partition("=")
         if name.strip() == "q":

@@ -120,7 +120,7 @@ class InverseOffer(WireMessage):
 
 
 class Filters(WireMessage):
-    """Sent when accepting or declining an offer: for how long the unused resources should not be offered again."""
+    """How long the unused resources of an offer should not be offered again. Sent when accepting or declining it."""
 
     refuse_seconds: Annotated[float, 1] = written(5.0)
 

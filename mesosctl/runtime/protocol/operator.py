@@ -1,8 +1,8 @@
-"""The messages that the operator API of the Mesos master and that of the agent have in common.
+"""The messages that are common to the operator APIs of the Mesos master and the Mesos agent.
 
 The operator API (`/api/v1`) lets administrators and tools inspect and control a server. Mesos defines these messages
-twice, in the protobuf packages `mesos.v1.master` and `mesos.v1.agent`; here `master.py` and `agent.py` share them. The
-number in each `Annotated` is the protobuf field number; `wire.py` explains the notation.
+twice, in the protobuf packages `mesos.v1.master` and `mesos.v1.agent`. Here they are defined once, and `master.py` and
+`agent.py` share them. The number in each `Annotated` is the protobuf field number (see `wire.py`).
 """
 
 from __future__ import annotations

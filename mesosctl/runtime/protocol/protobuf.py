@@ -1,11 +1,13 @@
 """Encodes Mesos messages as protobuf and decodes them, using Google's protobuf library.
 
 Our messages are msgspec structs (see `wire.py`), and there are no `.proto` files. Instead, a proto2 descriptor is
-generated from the structs at run time, so each message is defined only once. Type names never appear in the encoding,
-so a top-level ("root") message and all messages inside it go into one flat descriptor, under made-up names.
+generated from the structs at run time, so each message is defined only once.
 
-`fields` describes the fields of a struct. A `Field` has a `label` (required, optional, repeated or map), a `kind`
-(message, enum, or a scalar type such as int32), and for a message or an enum, its class as `type`.
+Each top-level ("root") message gets one flat descriptor, which also has all the messages inside it. The types in the
+descriptor have made-up names such as `M3`. That is harmless, because type names never appear in the encoded bytes.
+
+The imported function `fields` returns a `Field` for each field of a struct. Its `label` is required, optional, repeated
+or map. Its `kind` is message, enum, or a scalar type such as int32. For a message or an enum, its `type` is the class.
 """
 
 from __future__ import annotations
@@ -47,8 +49,8 @@ def to_protobuf(message: WireMessage) -> bytes:
 def from_protobuf(message: type[M], data: bytes) -> M:
     """Decode `data` as a message of the given class. Raise DecodeError if that fails.
 
-    Unknown fields and unknown enum numbers are dropped. Unlike Mesos' parser, this one refuses strings that are not
-    UTF-8.
+    Unknown fields and unknown enum numbers are dropped. Strings that are not UTF-8 are refused, although Apache Mesos
+    accepts them.
     """
     try:
         parsed = _build_protobuf_class(message).FromString(data)
@@ -58,7 +60,7 @@ def from_protobuf(message: type[M], data: bytes) -> M:
 
 
 def prepare(message: type[WireMessage]) -> None:
-    """Generate and cache the protobuf class and the reader for a message class, so that its first use is not slow."""
+    """Generate and cache everything that is needed to convert a message class, so that its first use is not slow."""
     _build_protobuf_class(message)
     _make_reader(message)
     _find_fields_with_maps(message)
@@ -89,8 +91,8 @@ def _fill_descriptor(
     for field in fields(message):
         field_proto = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
         if field.label == "map":
-            # A map is encoded as a repeated message with a key and a value. `field_proto` is then switched to that
-            # value, so that the code below sets the value's type.
+            # A map is encoded as a repeated message with the fields `key` and `value`. From here on, `field_proto`
+            # refers to the field `value`, so that the code below sets the type of the map's values.
             entry = proto.nested_type.add(name=f"Entry{field.number}")
             entry.field.add(name="key", number=1, label=_FieldProto.LABEL_OPTIONAL, type=_FieldProto.TYPE_STRING)
             value = entry.field.add(name="value", number=2, label=_FieldProto.LABEL_OPTIONAL)
@@ -100,7 +102,8 @@ def _fill_descriptor(
         if field.kind == "message":
             field_proto.type, field_proto.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{names[field.type]}"
         elif field.kind == "enum":
-            # The values of sibling enums share one namespace, so each enum is wrapped in a message of its own.
+            # In protobuf, all enums within one message share a namespace, so two of them could not both have a value
+            # UNKNOWN. Each enum is therefore wrapped in a message of its own.
             holder = proto.nested_type.add(name=f"Enum{field.number}")
             enum = holder.enum_type.add(name="Values")
             for member in field.type:
@@ -129,7 +132,7 @@ def _has_map(message: type[WireMessage]) -> bool:
 
 @cache
 def _find_fields_with_maps(message: type[WireMessage]) -> dict[str, Field]:
-    """Return the fields of `message` that are maps or contain one, by name."""
+    """Return, by name, the fields of `message` that are maps or have a map somewhere inside."""
     return {
         field.name: field
         for field in fields(message)
@@ -178,7 +181,9 @@ def _make_reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
 
 
 def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
-    """Return a function that converts a parsed field's value to our representation, or None if none is needed."""
+    """Return a function that converts a parsed field's value to our representation, or None if it needs no
+    conversion.
+    """
     convert_item = _make_item_converter(field)
     if field.label == "repeated":
         if convert_item is None:
@@ -192,7 +197,7 @@ def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
 
 
 def _make_item_converter(field: Field) -> Callable[[Any], Any] | None:
-    """Return a function that converts a single value of the field's type, or None if none is needed."""
+    """Return a function that converts a single value of the field's type, or None if it needs no conversion."""
     if field.kind == "enum":
         members: dict[int, WireEnum] = {member.number: member for member in field.type}
         return members.__getitem__

@@ -250,7 +250,7 @@ class Resource(WireMessage):
 
 
 class OfferFilters(WireMessage):
-    """The least resources that an offer must contain to be of use to a framework."""
+    """The minimum resources that an offer must contain to be useful to a framework."""
 
     class ResourceQuantities(WireMessage):
         quantities: Annotated[dict[str, Value.Scalar], 1] = field(default_factory=dict)

@@ -1,8 +1,8 @@
 """The messages of the Mesos scheduler API, which a master serves at `/api/v1/scheduler`.
 
-A framework's scheduler sends `Call` messages to the master, and after subscribing gets a stream of `Event` messages
-back. The classes mirror those of the protobuf package `mesos.v1.scheduler`. The number in each `Annotated` is the
-protobuf field number; `wire.py` explains the notation.
+A framework's scheduler sends `Call` messages to the master. After subscribing, the scheduler gets a stream of `Event`
+messages back. The classes mirror the messages of the protobuf package `mesos.v1.scheduler`. The number in each
+`Annotated` is the protobuf field number (see `wire.py`).
 """
 
 from __future__ import annotations
@@ -153,7 +153,7 @@ class Event(WireMessage):
 
 
 class Response(WireMessage):
-    """The master's direct response to a call. Most calls have none, and are answered with events."""
+    """The master's direct response to a call. Most calls have no such response, and are answered with events."""
 
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0

@@ -1,8 +1,8 @@
 """The Mesos messages in which an agent reports what containers use: CPU, memory, disk, network and perf counters.
 
-The main one is `ResourceStatistics`, and most others are parts of it. The classes mirror the messages of the same names
-in the protobuf package `mesos.v1`. The number in each `Annotated` is the protobuf field number; `wire.py` explains the
-notation.
+The main message is `ResourceStatistics`, and most other messages are its parts. The classes mirror the messages of the
+same names in the protobuf package `mesos.v1`. The number in each `Annotated` is the protobuf field number (see
+`wire.py`).
 """
 
 from __future__ import annotations
@@ -237,7 +237,7 @@ class ResourceStatistics(WireMessage):
 
 
 class ResourceUsage(WireMessage):
-    """What each executor on an agent is allocated and uses, and the agent's total resources."""
+    """The allocated and the used resources of each executor on an agent, and the agent's total resources."""
 
     class Executor(WireMessage):
         class Task(WireMessage):

@@ -18,7 +18,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.wire import Int32, UInt32, WireEnum, WireMessage, written
 
 UNLIMITED = 1e8
-"""A limit of this many CPUs or megabytes means that there is no limit. JSON has no number for infinity."""
+"""A limit of this many CPUs or megabytes means "no limit". It stands in for infinity, which JSON cannot express."""
 
 
 class TaskState(WireEnum):
@@ -145,7 +145,7 @@ class DiscoveryInfo(WireMessage):
 
 
 class ExecutorInfo(WireMessage):
-    """The description of an executor: the default one, or a framework's own command."""
+    """The description of an executor: either the built-in default executor, or a framework's own command."""
 
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
@@ -196,7 +196,7 @@ class TaskInfo(WireMessage):
 
 
 class TaskGroupInfo(WireMessage):
-    """Tasks that are launched together by one executor, as the containers of a pod are."""
+    """Tasks that are launched together by one executor, such as the containers of a pod."""
 
     tasks: Annotated[tuple[TaskInfo, ...], 1] = ()
 
