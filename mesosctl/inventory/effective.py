@@ -1,7 +1,8 @@
 """Lists every setting of a cluster with its value and its origin, for `mesosctl validate --effective`.
 
-A value comes from the inventory, from the edition (the numbered set of defaults that the key `defaults` selects), from
-other settings, or from the built-in default. Secrets are never shown.
+A value has one of four origins. The inventory sets it, or it comes from the *edition*, or it follows from other
+settings, or it is the built-in default. An edition is a numbered set of defaults, which the inventory selects with its
+key `defaults`. Secrets are never shown.
 """
 
 from __future__ import annotations
@@ -65,12 +66,12 @@ class EffectiveSetting:
 
 
 def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
-    """Return the cluster's settings in the order of the reference page, followed by the settings of each host.
+    """Return the cluster's settings in the order of the inventory's reference page, followed by each host's settings.
 
-    `lines` has the line of each key that the inventory sets, as in `Loaded.lines`.
+    `lines` has the line number of each key that the inventory sets, by the key's path, such as `("mesos", "quorum")`.
     """
     listing = _Listing(cluster, lines)
-    # These sections are named after a role, such as `ingress`, and are not fields of the cluster.
+    # The sections `monitoring` and `ingress` are not fields of the cluster, so `getattr` cannot find them.
     component_settings = {role: cluster.settings(section.model) for role, section in COMPONENT_SECTIONS.items()}
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
@@ -92,9 +93,11 @@ class _Listing:
         self._mask = Mask(cluster)
 
     def list_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
-        """Yield the setting at `path`, or a setting for each key if it is a section or a mapping such as `flags`.
+        """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each of its
+        keys.
 
-        `default` is the key's built-in default, and `kind` describes the type of its value.
+        `default` is the key's built-in default. `kind` is the declared type of the value, which is a `Section` if the
+        value has keys of its own.
         """
         if isinstance(kind, Section) and value is not None:
             for name, key in kind.keys.items():
@@ -108,9 +111,7 @@ class _Listing:
             yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
     def list_host(self, host: Host) -> Iterator[EffectiveSetting]:
-        """Yield a host's address, roles, ZooKeeper id and SSH settings, and the agent settings specific to that
-        host.
-        """
+        """Yield a host's address, roles, ZooKeeper id and SSH settings, and then its own agent settings."""
         path = ("hosts", host.name)
         line = self._lines.get(path)
         yield self._make_setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
@@ -125,7 +126,8 @@ class _Listing:
             if line or name in ("user", "port", "sudo"):
                 yield self._make_setting(ssh_path, value, is_built_in=value == key.default, line=line)
 
-        # `origins` maps each such setting, as in ("zone",) or ("flags", "isolation"), to the key that has set it.
+        # `host.origins` has the agent settings that are set specially for this host, such as ("zone",) or ("flags",
+        # "isolation"). It maps each to the path of the inventory key that sets it.
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
             setting = self._make_setting((*path, name, *inner), value, line=self._lines.get(origin))
@@ -138,6 +140,7 @@ class _Listing:
         self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False
     ) -> EffectiveSetting:
         """Return the setting at `path` with its origin. The value of a flag that may hold a secret is hidden."""
+        # `cluster.origins` records which keys got the edition's default, and which defaults were left out.
         key, origins = ".".join(path), self._cluster.origins
         parent_key = path[-2] if len(path) > 1 else None
         is_flag = parent_key in ("flags", "settings")
@@ -157,9 +160,7 @@ class _Listing:
         return EffectiveSetting(key=key, value=shown_value, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
 
     def _to_json(self, value: Any) -> Any:
-        """Return a value of the model as JSON. Secrets are masked, and a multi-line text is replaced by its line
-        count.
-        """
+        """Return a value as JSON. Secrets are masked, and a text with several lines is replaced by its line count."""
         if value is None or isinstance(value, bool | int | float):
             return value
         if isinstance(value, Secret):

@@ -1,8 +1,11 @@
-"""Handles "exported" inventories, which a playbook has generated from Ansible's variables for mesosctl's commands.
+"""Handles "exported" inventories, which a playbook generates from Ansible's variables so that mesosctl can read them.
 
-Playbooks never read the exported file. So if a command changes only that file, the next playbook would undo the change.
-This module recognizes such a file, and tells the operator what to repeat in Ansible's inventory. It also keeps a new
-export from dropping `lost_hosts`, the addresses of former hosts that the cluster blocks.
+Playbooks never read the exported file. So if a mesosctl command changes only that file, the next playbook would undo
+the change. This module recognizes an exported file, and tells the operator which changes to repeat in Ansible's
+inventory. There, the variable `mesosctl_cluster` has the cluster's settings.
+
+The module also keeps a new export from dropping entries of `lost_hosts`. That key lists the addresses of former hosts,
+which the cluster must keep blocking.
 """
 
 from __future__ import annotations
@@ -23,17 +26,18 @@ def is_exported(data: bytes) -> bool:
 
 
 def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
-    """Return a warning that lists what to repeat in Ansible's inventory after a command has edited the exported
-    file.
+    """Return a warning that lists what to repeat in Ansible's inventory.
+
+    `before` and `after` are the cluster before and after a command has edited the exported file.
     """
     steps = "; ".join(_describe_changes(before, after)) or "make the same change in mesosctl_cluster"
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
 
 
 def require_lost_hosts(path: Path, present: str, new: str) -> None:
-    """Raise RefusedError if the `new` text of an export lacks any of the `lost_hosts` in the `present` text.
+    """Raise RefusedError if a new export lacks any address that the existing file has in `lost_hosts`.
 
-    Otherwise the next command would unblock those hosts.
+    With such an export, the next command would unblock those hosts.
     """
     kept = _read_lost_hosts(path, new)
     if dropped := [address for address in _read_lost_hosts(path, present) if address not in kept]:

@@ -1,8 +1,8 @@
 """Supports several hosts behind one address, a "gateway" that forwards a different SSH port to each of them.
 
-mesosctl identifies a host by its "entry", the address under which the inventory lists it. Hosts behind a gateway would
-all have the same entry, so each gets a generated one, such as `ip-127-0-0-1-2201`. At this stage a host's entry is its
-`address`.
+mesosctl identifies a host by `host.entry`, the address under which the inventory lists the host. Hosts behind a gateway
+would all have the same entry. So each of them gets a generated entry instead, such as `ip-127-0-0-1-2201` for
+127.0.0.1:2201.
 """
 
 from __future__ import annotations
@@ -18,9 +18,10 @@ from mesosctl.support.text import bracket_ipv6
 
 
 def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
-    """Return the hosts, with a generated entry for each one that is behind a gateway.
+    """Return the hosts, with a generated entry for each host that is behind a gateway.
 
-    The gateway and the forwarded port move to the host's `ssh.address`, so that only SSH uses them.
+    The gateway's address and the forwarded port move to the host's `ssh.address`, so that only SSH uses them. Hosts
+    that already have an `ssh.address` stay unchanged.
     """
     without_ssh_address = [host for host in hosts if not host.ssh.address]
     hosts_per_port = Counter((host.entry.lower(), host.ssh.port) for host in without_ssh_address)
@@ -34,8 +35,8 @@ def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
         if is_gateway and hosts_per_port[host.entry.lower(), host.ssh.port] == 1:
             names_behind_gateway.add(host.name)
 
-    # If all other hosts behind a gateway were removed, the last one is recognized by its name, which still contains the
-    # port.
+    # A gateway with only one host left looks like an ordinary address. But that host still has its generated name, such
+    # as `ip-127-0-0-1-2201`, so the name shows that it is behind a gateway.
     names_behind_gateway |= {
         host.name for host in without_ssh_address if host.name == forwarded_name(host.entry, host.ssh.port)
     }
@@ -43,6 +44,7 @@ def separate_forwarded_hosts(hosts: Sequence[Host]) -> tuple[Host, ...]:
     def with_own_entry(host: Host) -> Host:
         # The port is now part of `ssh.address`, so `ssh.port` goes back to its default.
         ssh = replace(host.ssh, address=f"{bracket_ipv6(host.entry)}:{host.ssh.port}", port=Ssh().port)
+        # Setting `address` also changes `entry`, because the two are the same until the real addresses are looked up.
         return replace(host, address=forwarded_name(host.entry, host.ssh.port), ssh=ssh)
 
     return tuple(with_own_entry(host) if host.name in names_behind_gateway else host for host in hosts)

@@ -1,8 +1,11 @@
 """Reads, applies and checks the inventory's `host_settings`: the settings, such as disks, that differ between hosts.
 
-An entry of `host_settings` is either for the one host that it is named after, or for a "set" of hosts that it lists
-under `hosts`. A host's settings come in layers, and each overrides the one before: first `mesos.agent`, then the sets
-that list the host, and then the host's own entries in `host_settings` and in the top-level `hosts`.
+There are two kinds of entries in `host_settings`. An entry for one host is named after that host. An entry for a *set*
+of hosts may have any name, and lists its members under the key `hosts`.
+
+A host's settings come in three layers, and each layer overrides the previous one. First comes `mesos.agent`, which
+applies to all agents. Then come the sets that list the host. Last come the host's own entries, in `host_settings` and
+in the inventory's top-level mapping `hosts`.
 """
 
 from __future__ import annotations
@@ -37,11 +40,11 @@ Values = dict[str, Any]
 
 _ONLY_IN_HOSTS = ("address", "roles", "ssh", "host_keys", "zookeeper_id")
 _SHARED_KEYS = {name: key for name, key in HOST.keys.items() if name not in _ONLY_IN_HOSTS}
-"""The keys that an entry of `host_settings` shares with an entry of `hosts`. They are declared on `Host`."""
+"""The keys that are allowed both in `host_settings` and in the top-level `hosts`. Each is a field of `Host`."""
 
 
 def _validate_member(word: str) -> str:
-    """Return a member of a set unchanged. Raise `Wrong` if it is a malformed range of hosts."""
+    """Return a member of a set unchanged. Raise the parser's error, `Wrong`, if it is a malformed range of hosts."""
     host_range.expand(word)
     return word
 
@@ -62,7 +65,7 @@ _KEYS_WITHOUT_FIELD = (
         example="10.0.0.11",
     ),
 )
-"""The keys of an entry that are not declared on `Host`. Each has a name, a type and a description for users."""
+"""The keys of an entry that are declared here, and not with the fields of `Host`."""
 ENTRY = Section(Host, keys=(*_KEYS_WITHOUT_FIELD, *_SHARED_KEYS.values()))
 HOST_SETTINGS = MapOf(
     Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
@@ -76,12 +79,13 @@ def apply_to_hosts(
 ) -> tuple[Host, ...]:
     """Return the hosts with their specific settings and addresses applied.
 
-    `own` has the entries of the top-level `hosts` by host name, and `entries` those of `host_settings`.
+    `hosts_section` has the values of the inventory's top-level `hosts`, by host name. `entries` has the values of
+    `host_settings`. Problems are reported to `reader`.
     """
     hosts_by_name_or_address = {word: host for host in hosts for word in (host.address, host.name)}
 
-    # Collect two layers for each host: that of its sets, and its own. A layer maps the path of each entry, such as
-    # ("host_settings", "large"), to that entry's values.
+    # Collect two layers for each host: the entries of its sets, and its own entries. A layer maps the path of each
+    # entry, such as ("host_settings", "large"), to that entry's values.
     set_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     own_layers: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
     for name, values in entries.items():
@@ -99,9 +103,10 @@ def apply_to_hosts(
 def _collect_addresses(
     entries: Mapping[str, Values], by_name_or_address: Mapping[str, Host], reader: SettingsReader
 ) -> dict[str, str]:
-    """Return the `address` that an entry of `host_settings` gives each host, by the host's name.
+    """Return the addresses that `host_settings` gives to hosts, by host name.
 
-    An address for a set, or one that another host has, is reported and ignored. `by_name_or_address` has all hosts.
+    An address is reported and ignored if it is given to a whole set, or if another host already has it.
+    `by_name_or_address` has all hosts of the cluster.
     """
     addresses: dict[str, str] = {}
     for name, values in entries.items():
@@ -126,9 +131,10 @@ def _collect_addresses(
 
 
 def _with_address(host: Host, address: str) -> Host:
-    """Return the host with the address at which the other hosts reach it.
+    """Return the host with `address` as the address at which the other hosts reach it.
 
-    SSH keeps using the address under which the inventory lists the host. That is kept as `place.entry`.
+    SSH keeps using the address under which the inventory lists the host. That previous address is saved in
+    `place.entry`.
     """
     if address == host.address:
         return host
@@ -138,7 +144,7 @@ def _with_address(host: Host, address: str) -> Host:
 def _resolve_members(
     name: str, values: Values, by_name_or_address: Mapping[str, Host], reader: SettingsReader
 ) -> Iterator[Host]:
-    """Yield the hosts that the entry `name` of `host_settings` applies to, and report unknown ones."""
+    """Yield the hosts that the entry `name` of `host_settings` applies to, and report members that are not hosts."""
     is_set = "hosts" in values
     for index, member in enumerate(values.get("hosts", (name,))):
         host_words = host_range.expand(member) if is_set else [member]
@@ -157,9 +163,11 @@ def _resolve_members(
 
 
 def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader: SettingsReader) -> Host:
-    """Return the host with the settings of these layers, and with the path of the key that set each in `origins`.
+    """Return the host with the settings of these layers.
 
-    A later layer overrides an earlier one. Within a layer the order means nothing, so conflicting entries are reported.
+    A later layer overrides an earlier layer. Within a layer the order means nothing, so conflicting entries are
+    reported. The host's `origins` records which inventory key has set each setting, so that later errors can point to
+    that key.
     """
     settings: Values = {}
     origins: dict[KeyPath, KeyPath] = {}
@@ -213,19 +221,21 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
     """Report the settings for agents on a host that is not an agent."""
     if host.has(Role.AGENT) or not host.roles:
         return
-    # `origins` has the path of each of the host's settings, and the path of the inventory key that has set it.
+    # `origins` maps each of the host's settings to the path of the inventory key that sets it.
     for setting, key_path in host.origins.items():
         name, top_level_key = setting[0], key_path[0]
-        # Earlier releases accepted these two keys in `hosts` for any host, so they must stay valid.
+        # Earlier releases of mesosctl accepted these two keys in `hosts` even for a host that is not an agent. Existing
+        # inventories may have them, so they must stay valid.
         is_tolerated = top_level_key == "hosts" and name in ("attributes", "resources")
         if name not in _KEYS_FOR_ANY_ROLE and not is_tolerated:
             reader.complain(key_path, f"`{name}` is a setting of agents, and `{host.name}` is not an agent")
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
-    """Report masters in several regions, and agents in several regions if the masters need a region and have none.
+    """Report masters that are in several regions, and masters that lack a region although they need one.
 
-    Mesos offers an agent outside the masters' region only to frameworks that ask for such agents.
+    Mesos offers an agent outside the masters' region only to frameworks that ask for such agents. So if the agents are
+    in several regions, the masters need a region too. Some distributions of Mesos can do without it.
     """
     # Each of the two mappings has one host for each region, so that a problem can point to that host's key.
     master_regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}

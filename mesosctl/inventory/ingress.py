@@ -1,7 +1,7 @@
 """Checks an inventory's settings for the ingress, the HAProxy load balancer that exposes apps.
 
-`mesosctl.inventory.checks` calls this if any host has the role `ingress`. Problems are not raised, but reported to the
-`SettingsReader` with the path of the key at fault.
+These checks run if any host has the role `ingress`. Problems are not raised. They are reported to the `SettingsReader`
+with the path of the key at fault, so that the message can show the key's line.
 """
 
 from __future__ import annotations
@@ -52,9 +52,9 @@ def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> N
 
 
 def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
-    """Report the operator's own certificates that are unusable, and warn of those whose chain lacks an issuer."""
+    """Report the operator's own certificates if they are unusable, and warn if a chain lacks its issuer."""
     for index, secret in enumerate(settings.certificates):
-        # A certificate's file is a secret, which some commands do not load.
+        # The file has the private key, so it counts as a secret. Commands that need no secrets do not load it.
         if not reader.require_secrets or secret.value is None:
             continue
         path = ("ingress", "certificates", str(index))

@@ -1,8 +1,10 @@
 """Generates the inventory that `mesosctl init` writes, from the hosts on its command line.
 
-The hosts are parsed, named and given roles. An "entry" is one parsed `[NAME=][USER@]ADDRESS[:PORT]`. The text of the
-inventory then lists the hosts, and selects the latest "edition", a numbered set of default settings. It shows the other
-"common" keys, those that most operators need, as comments. Invalid arguments raise UsageError.
+Each host is given as `[NAME=][USER@]ADDRESS[:PORT]`, which is parsed into a `HostEntry`. The hosts then get names and
+roles. The generated inventory lists the hosts, and selects the latest set of default settings with its key `defaults`.
+Other keys that most operators need (those marked `common`) are shown as comments.
+
+The parsers raise `Wrong` for an invalid value, and this module turns that into a UsageError.
 """
 
 from __future__ import annotations
@@ -35,9 +37,8 @@ _DEFAULT_MASTER_COUNT = 3
 _DEFAULT_INGRESS_COUNT = 2
 """How many hosts get the role ingress (the load balancer) by default. With two, a client can fall back to the other.
 
-The role goes to the first hosts, which are the masters. Masters suit it because their addresses, which DNS points at,
-do not change, and because they reboot one at a time. In a larger cluster, they also run no task that could occupy a
-service port.
+The role goes to masters. DNS records can point at masters because their addresses do not change, and masters reboot one
+at a time. In a larger cluster, masters also run no tasks that could occupy a port of the ingress.
 """
 
 
@@ -65,8 +66,9 @@ def parse_hosts_and_roles(
 ) -> tuple[tuple[GivenHost, ...], dict[Role, list[GivenHost]]]:
     """Return all hosts on the command line, and the hosts that were explicitly given for each role.
 
-    `arguments` are the hosts without a role. `listed` has the values of the options that list the hosts of one role,
-    and each value may have several hosts, separated by commas. Raise UsageError if a host is invalid or there is none.
+    `arguments` are the hosts that were given without a role. `listed` has the values of options such as `--masters`, by
+    role. Each value may have several hosts, separated by commas. Raise UsageError if a host is invalid, or if no host
+    is given.
     """
     arguments = expand_ranges(arguments)
     role_words: list[tuple[Role, str]] = []
@@ -74,11 +76,11 @@ def parse_hosts_and_roles(
         option_words = " ".join(option_values).replace(",", " ").split()
         role_words += [(role, word) for word in expand_ranges(option_words)]
     all_words = (*arguments, *(word for _, word in role_words))
-    # An entry may refer to a host by the name that another entry gives it, so all are resolved together.
+    # An entry may refer to a host by a name that another entry defines, so all entries are resolved together.
     entries = host_entry.resolve_named_entries([_parse_entry(word) for word in all_words])
 
-    # `unique` begins as the hosts without a role, and `mentions` are the entries in the options. The same host may be
-    # mentioned in several options, so merge the entries that have the same address.
+    # Start with the hosts that were given without a role, and add the entries from the role options. The same host may
+    # appear in several options, so merge entries that have the same address.
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
     positions = {entry.address.lower(): position for position, entry in enumerate(unique)}
     for entry in mentions:
@@ -136,6 +138,7 @@ def _parse_entry(argument: str) -> HostEntry:
         if wrong.message:
             raise UsageError(f"`{shown}`: {wrong.message}") from None
         raise UsageError(f"`{shown}` is not a valid host", fix=f"use the form {host_entry.SYNTAX}") from None
+    # The parser also accepts ZooKeeper's own notations, such as zk://HOST/PATH, which `init` does not support.
     if entry.is_for_zookeeper:
         raise UsageError(f"`{argument}` is not a valid host", fix=f"use the form {host_entry.SYNTAX}")
     return entry
@@ -150,11 +153,11 @@ def generate_inventory(
     domains: Sequence[str] = (),
     listed: Mapping[Role, Sequence[GivenHost]] | None = None,
 ) -> str:
-    """Return the text of an inventory for these hosts, for a cluster with the name `cluster`.
+    """Return the text of an inventory for these hosts.
 
-    `listed` has the hosts of the roles that the operator has assigned, and the other roles are assigned by default.
-    `key_file` is the SSH key, and `domains` are those of the ingress. Raise UsageError if the name or a domain is
-    invalid.
+    `listed` has the hosts that the operator has chosen for some roles. The other roles get default hosts. `key_file` is
+    the SSH key, and `domains` are the domain names that the ingress serves. Raise UsageError if the cluster's name or a
+    domain is invalid.
     """
     listed = listed or {}
     user, port = find_usual_login(hosts)
@@ -182,7 +185,8 @@ def generate_inventory(
         *_format_hosts(hosts, roles, user, port),
     ]
 
-    # An ingress that the operator did not ask for is optional, so that hosts which cannot run it are not refused.
+    # If the operator did not ask for an ingress, mark the role as optional. A host that cannot run the ingress then
+    # just goes without it, instead of failing the installation.
     if roles[Role.INGRESS] and Role.INGRESS not in listed and not domains:
         lines += ["", *format_comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
     if secure:
@@ -218,7 +222,9 @@ def _format_ingress_section(domains: Sequence[str]) -> list[str]:
 
 
 def _parse_argument(kind: Text, text: str, argument: str) -> str:
-    """Return `text` as parsed by `kind`, or raise a UsageError that quotes the command line's `argument`."""
+    """Return `text` after parsing it as the type `kind`. If it is invalid, raise a UsageError that quotes
+    `argument`.
+    """
     try:
         value: str = kind.parse(text)
     except Wrong as wrong:
@@ -237,13 +243,14 @@ def free_name(taken: set[str]) -> str:
 def _assign_roles(
     hosts: Sequence[GivenHost], listed: Mapping[Role, Sequence[GivenHost]], *, needs_ingress: bool
 ) -> dict[Role, Sequence[GivenHost]]:
-    """Return the hosts of each role, using `listed` where the operator has chosen them.
+    """Return the hosts of each role. `listed` has the hosts that the operator has chosen for some roles.
 
     By default, the first three hosts run ZooKeeper, a master and Marathon. With fewer than three hosts, only the first
-    does. Hosts without any other role are agents.
+    host runs them. Two hosts get the role ingress, unless the operator has chosen the masters and `needs_ingress` is
+    false.
 
-    Unless agents were listed, all hosts become agents in two cases: if no host is left over to be an agent, and if the
-    cluster has at most three hosts and no listed masters.
+    Hosts without any other role are agents. If the operator has listed no agents, all hosts become agents in two cases.
+    Either no host is left over to be an agent, or the cluster has at most three hosts and no listed masters.
     """
     default_master_count = _DEFAULT_MASTER_COUNT if len(hosts) >= _DEFAULT_MASTER_COUNT else 1
     masters = listed.get(Role.MASTER) or hosts[:default_master_count]
@@ -303,8 +310,9 @@ def make_ssh_overrides(host: GivenHost, user: str, port: int) -> dict[str, objec
 
 
 def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str]:
-    """Return an example value for each common key of `ssh` that the inventory does not set, and that `user` could
-    need.
+    """Return an example value for each common key of `ssh` that the new inventory does not set.
+
+    Keys that `user` cannot need are left out.
     """
     ssh = INVENTORY.keys["ssh"].kind
     assert isinstance(ssh, Section)
@@ -326,9 +334,10 @@ def _comment_out_keys(keys: dict[str, Section | str], indent: str) -> list[str]:
 
 
 def _format_common_keys(name: str, kind: Section | str, indent: str) -> Iterator[str]:
-    """Yield the YAML lines of a key.
+    """Yield the YAML lines of the key `name`.
 
-    `kind` is the key's value as text, or a section whose common keys are then shown with example values.
+    `value_or_section` is the key's value as text, or else a section. For a section, its common keys are shown with
+    example values.
     """
     if isinstance(kind, str):
         yield f"{indent}{name}: {kind}"

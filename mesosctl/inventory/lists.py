@@ -1,11 +1,10 @@
 """Translates an inventory's lists of hosts, such as `masters: [10.0.0.11]`, into the equivalent `hosts` mapping.
 
-An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where the port is that of SSH. In `zookeepers` an entry may also
-be copied from a zk:// address or from zoo.cfg. The same host may be "mentioned" in several lists, and its entries are
-merged. A "gateway" is an address whose SSH ports are forwarded to different hosts. A `Mark` is a position in the file,
-and `LISTS` has the key of each role's list.
+An entry of a list is `[NAME=][USER@]ADDRESS[:PORT]`, where PORT is the SSH port. In the list `zookeepers`, an entry may
+also be copied from a zk:// address or from zoo.cfg. The same host may be mentioned in several lists, and its entries
+are then merged. `LISTS` maps each role to the key of its list.
 
-The order of the lists means nothing. The hosts are sorted, so that reordering a list changes no file on any host.
+The order within the lists means nothing. The hosts are sorted, so that reordering a list changes no file on any host.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ from mesosctl.support.addresses import is_loopback
 
 
 class _Mention(NamedTuple):
-    """One entry of a list, with its position in the file and the role that the list stands for."""
+    """One entry of a list, with its line and column in the file (`mark`), and the role that the list stands for."""
 
     mark: Mark
     role: Role
@@ -36,7 +35,7 @@ class _Mention(NamedTuple):
 
 @dataclass(slots=True)
 class _Listed:
-    """A host with everything that its entries say about it, and the position of the first entry."""
+    """A host with everything that its entries say about it, and the position of its first entry in the file."""
 
     entry: HostEntry
     mark: Mark
@@ -93,10 +92,11 @@ def name_of(address: str) -> str:
 
 
 def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
-    """Return the addresses at which each SSH port leads to a different host.
+    """Return the addresses of *gateways*, which forward each SSH port to a different host.
 
-    One kind is an address that is listed with several ports. The other is a loopback address that is always listed with
-    a port, in an inventory that has other addresses too.
+    An address is a gateway if it is listed with several ports. A loopback address is also a gateway if it is always
+    listed with a port, and the inventory has other addresses too. Those other hosts could not reach a host at a
+    loopback address, so its port must be a forwarded one.
     """
     ports: dict[str, set[int]] = {}
     for mention in mentions:
@@ -116,8 +116,8 @@ def _find_gateways(mentions: Sequence[_Mention]) -> set[str]:
 def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
     """Handle the extra parts of an entry that was copied from ZooKeeper's own configuration.
 
-    The peer and election ports of a zoo.cfg line become those of the whole ensemble in `values`. The path of a zk://
-    address must be the one that Mesos or Marathon uses.
+    A line from zoo.cfg has a peer port and an election port. They are stored in `values`, as the ports of all ZooKeeper
+    servers. A zk:// address may have a path, which must be the path that Mesos or Marathon uses.
     """
     entry, zookeeper = mention.entry, values.get("zookeeper", Zookeeper())
     if entry.is_for_zookeeper and mention.role is not Role.ZOOKEEPER:
@@ -140,10 +140,10 @@ def _apply_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Se
 
 
 def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
-    """Return the mention without its port, if that is the port of the listed service and so cannot be sshd's.
+    """Return the mention without its port, if the port belongs to the listed service and so cannot be the SSH port.
 
-    For example, a master is often written as HOST:5050. The usual port of another service is kept as the SSH port, with
-    a warning.
+    For example, a master is often written as HOST:5050. If the port is the usual port of some other service, it is kept
+    as the SSH port, with a warning.
     """
     port, declared = mention.entry.port, _get_service_ports(values)
     if port == declared.get(mention.role):
@@ -206,7 +206,7 @@ def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], rea
         except Wrong as wrong:
             reader.error(mark, wrong.message, expected=wrong.expected)
 
-    # Roles that run on the masters by default do so if the inventory has no list for them.
+    # If the inventory has no list for ZooKeeper or for Marathon, the masters get that role.
     implied = [role for role in ON_THE_MASTERS if not reader.has_value((LISTS[role],))]
     for listed in hosts.values():
         if Role.MASTER in listed.roles:
@@ -215,10 +215,9 @@ def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], rea
 
 
 def _make_sort_key(listed: _Listed) -> tuple[bool, int, int, str, int]:
-    """Return a key that sorts the hosts with a master, ZooKeeper or Marathon first, and then by address and port.
+    """Return a key that sorts the servers (masters, ZooKeeper and Marathon) first, and then by address and port.
 
-    The key's parts are: not such a host, the IP version, the IP address as a number, the host name, and the port. So
-    host names come before IP addresses.
+    An address that is a host name counts as IP version 0, so names come before IP addresses.
     """
     is_server, port = bool(listed.roles & {Role.MASTER, Role.ZOOKEEPER, Role.MARATHON}), listed.entry.port or 0
     try:

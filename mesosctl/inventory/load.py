@@ -1,8 +1,8 @@
 """Reads an inventory file into a `DeclaredCluster`, or reports all of its problems at once.
 
-The YAML is parsed, each value is checked by itself, the cluster is assembled, and then the values are checked against
-each other. `load_inventory` returns the cluster or raises an error. `read` and `read_bytes` return a `Loaded`, which
-has the warnings too.
+There are four steps: parse the YAML, check each value by itself, assemble the cluster, and check the values against
+each other. `load_inventory` returns the cluster or raises an error. `read` and `read_bytes` raise nothing. They return
+a `Loaded`, which has the cluster, the errors and the warnings.
 """
 
 from __future__ import annotations
@@ -57,9 +57,13 @@ def load_inventory(
 ) -> DeclaredCluster:
     """Return the cluster that an inventory declares, or raise InvalidInventory with every problem.
 
-    A secret refers to an environment variable or a file, and normally it is an error if that is missing. With
-    `require_secrets=False`, any such secret gets the value None instead. `uses_proxy=False` tolerates only a missing
-    password of the proxy, and `copies_secrets=False` only the missing secrets that mesosctl merely copies to hosts.
+    The inventory refers to a secret by naming an environment variable or a file. Normally it is an error if that
+    variable or file is missing. A command can allow the secrets that it does not need to be missing. Their values are
+    then None:
+
+        require_secrets=False   any secret may be missing
+        uses_proxy=False        the proxy's password may be missing
+        copies_secrets=False    secrets that are only copied to hosts, such as a registry's password, may be missing
     """
     loaded = read(path, require_secrets=require_secrets, uses_proxy=uses_proxy, copies_secrets=copies_secrets)
     if loaded.cluster is None:
@@ -110,7 +114,8 @@ def read_bytes(
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
-    `alone` has the addresses of extra hosts, by name. They are added without any role, which a file could not declare.
+    `alone` has the addresses of additional hosts that have no role, by host name. An inventory file cannot declare such
+    hosts, but Ansible's variables can.
     """
     reader = SettingsReader(
         path.absolute().parent,
@@ -143,7 +148,8 @@ def read_bytes(
         )
 
         errors = {finding.message for finding in found_problems if finding.severity is Severity.ERROR}
-        # If some errors have disappeared, they were only symptoms. Showing them would mislead.
+        # If some errors have disappeared, the invisible characters caused them. Report only the characters then,
+        # because the other errors would mislead.
         disappeared_errors = errors - {problem.message for problem in without_invisible.errors}
         if disappeared_errors:
             found_problems = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in invisible_reports]
@@ -151,6 +157,7 @@ def read_bytes(
             # The character may be intended, as in a password.
             found_problems += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_reports]
 
+    # Add the file's path and the quoted line to each problem.
     problems = source.place_problems(found_problems)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
     return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_lines())

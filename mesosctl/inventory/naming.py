@@ -1,8 +1,8 @@
 """Writes the cluster's name into an inventory that has none.
 
-The name selects the cluster's state folder on this machine. As long as the inventory has no name,
-`mesosctl.inventory.unnamed` derives one from the file's path and its masters. Once the name is in the file, the file
-can be moved and the masters can change.
+The name selects the folder in which this machine stores the cluster's state. As long as the inventory has no name,
+mesosctl derives a name from the file's path and the masters' addresses. Once the name is in the file, the operator can
+move the file and change the masters without losing that state.
 """
 
 from __future__ import annotations
@@ -17,9 +17,12 @@ from mesosctl.model.state import ClusterState, read_lines_or_empty
 def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
     """Write the derived name into an unnamed inventory. Return a message for the operator, or "" if there is none.
 
-    A cluster that was named in this way has a file `members` in its state folder, with the SSH routes to its ZooKeeper,
-    master and Marathon hosts. This function also keeps that file up to date. `is_new` says that another edit has just
-    written the name, so the file must be created.
+    For a cluster that is named in this way, the function also writes the file `members` in the state folder, and keeps
+    it up to date. The file lists the cluster's ZooKeeper, master and Marathon hosts. It marks the name as taken, so
+    that a cluster with other hosts never gets the same name.
+
+    Pass `is_new` if the inventory was unnamed until an earlier edit of the same command wrote the name. `members` must
+    still be created then.
 
     Several processes may call this at once. Raise MesosctlError if the cluster's state folder cannot be written.
     """
@@ -41,6 +44,8 @@ def persist_name(cluster: DeclaredCluster, *, is_new: bool = False) -> str:
                 f"the cluster's name could not be written into {cluster.path}. Add `name: {cluster.name}` before you "
                 "move the file or change its masters"
             )
+        # If another process has written a different name in the meantime, this state folder no longer belongs to the
+        # file.
         if name_in_file in (None, cluster.name):
             write_private(state.members, "".join(f"{server}\n" for server in sorted(servers)))
 

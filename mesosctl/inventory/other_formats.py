@@ -1,7 +1,7 @@
 """Explains YAML syntax errors that come from writing an inventory as one would for Ansible.
 
-The parser's own message would not help with those. Two mistakes are recognized: an inventory in Ansible's INI format,
-and a range of hosts without quotes inside `[…]`.
+The YAML parser's own messages would not help with these errors. Two mistakes are recognized: an inventory in Ansible's
+INI format, and an unquoted range of hosts in a list, as in `agents: [web[1:3]]`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
 
 
 def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
-    """Return the known mistake that caused the syntax error at this position, or None if it is none of them."""
+    """Return the known mistake that caused a syntax error, or None if the cause is not recognized.
+
+    `syntax_error` is the line and column at which the parser failed.
+    """
     lines = dict(enumerate(text.splitlines(), start=1))
     # The lines that are neither blank nor comments, by their number.
     content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}

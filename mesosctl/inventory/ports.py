@@ -1,7 +1,7 @@
 """Checks an inventory for ports that two services of a host would share, or that an agent would also offer to tasks.
 
-`mesosctl.inventory.checks` calls this. Problems are not raised, but reported to the `SettingsReader` with the path of
-the key at fault.
+Problems are not raised. They are reported to the `SettingsReader` with the path of the key at fault, such as
+`("marathon", "port")`, so that the message can show the key's line.
 """
 
 from __future__ import annotations
@@ -52,8 +52,8 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
 def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: SettingsReader) -> Iterator[Port]:
     """Yield the ports on which a host's services listen.
 
-    Each port has the path of the inventory key that sets it. For sshd, that key depends on the host and is filled in
-    here.
+    Each port's `path` is the inventory key that sets the port. The SSH port may be set for this host or for all hosts,
+    so this function fills in the right key.
     """
     for port in list_listening_ports(cluster, host):
         yield replace(port, path=ssh_path(host, "port", reader)) if port.program == "sshd" else port
@@ -69,6 +69,7 @@ def _check_offered_ports(cluster: DeclaredCluster, host: Host, taken: dict[int, 
     """Warn if an agent offers its tasks a port on which one of the host's services listens."""
     if not host.has(Role.AGENT):
         return
+    # This is the key that sets the agent's `ports` resource for this host.
     path = host.origin("resources", "ports")
     text = cluster.agent(host).resources.get("ports", "")
     ranges = [(int(low), int(high)) for low, high in re.findall(r"(\d+)-(\d+)", text)]

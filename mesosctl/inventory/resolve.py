@@ -6,13 +6,12 @@ ZooKeeper id and certificate that host already has. Those answers come from two 
     facts           what each host reports about itself, gathered over SSH before anything is planned
     cluster record  what the servers (ZooKeeper, masters, Marathon) remember about the cluster; part of their facts
 
-Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines it with those two and returns a `Cluster`,
-the only type that components (the code in `mesosctl.tasks`, which computes a host's files and services) accept.
-Operations such as `bootstrap`, their safety checks, `check`, `doctor` and the Ansible roles all call it, and call it
-again when they have newer facts.
+Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` combines that with the facts and the record, and
+returns a `Cluster`. The code that computes a host's files and services accepts only a `Cluster`. So every command that
+works on hosts calls `resolve_cluster`, and calls it again when it has newer facts.
 
-Its result is the state that the cluster should end up in. A running cluster must take some changes in phases, such as
-turning on ZooKeeper's TLS. Those intermediate states are derived from the result later, in
+The `Cluster` is the state that the cluster should end up in. A running cluster must take some changes in phases, such
+as turning on ZooKeeper's TLS. Those intermediate states are derived from the final one later, in
 `mesosctl.operations.preparation` and `mesosctl.operations.hooks`.
 """
 
@@ -37,21 +36,22 @@ def resolve_cluster(
 ) -> Cluster:
     """Return the declared cluster, completed with the cluster record and with what the hosts report.
 
-    `facts` has the hosts that answered, by name. Any other host keeps what earlier runs have learned about it.
+    `facts` has the facts of the hosts that answered, by name. For any other host, the values that earlier commands have
+    stored on this machine are used.
 
-    Without `facts`, the cluster has only what earlier runs have learned. That is enough for the commands that
-    ask no host, such as `render`. An operation also starts that way, to reach its hosts and gather their facts.
+    Without `facts`, only those stored values are used. That is enough for commands that contact no host, such as
+    `render`. Other commands also start that way, to reach the hosts and gather their facts.
 
-    With `refresh_only`, only the record, the addresses and the certificates are brought up to date. That is for
-    callers who have asked only some hosts, or who are halfway through an operation, like the safety checks before each
-    run. The other steps would take a half-installed cluster for an old one, or a half-changed ZooKeeper ensemble for
-    the final one.
+    With `refresh_only`, only the record, the addresses and the certificates are brought up to date. Use it if only some
+    hosts were asked, or if a command is halfway through its changes. The other steps would mistake a half-installed
+    cluster for an old cluster, and a half-changed ZooKeeper ensemble for the final ensemble.
 
-    This contacts no host and writes nothing: new certificates exist only in memory, until a run installs them.
-    Resolving the result again with the same facts gives the same cluster, except that such certificates are made anew.
+    This function contacts no host and writes nothing. New certificates exist only in memory, until a command installs
+    them. Resolving the result again with the same facts gives the same cluster, except that new certificates are
+    generated again.
 
-    Raises MesosctlError if the control machine's state folder cannot be read, and RefusedError if no ZooKeeper id is
-    left for a new server.
+    Raises MesosctlError if the cluster's state folder on this machine cannot be read, and RefusedError if no ZooKeeper
+    id is left for a new server.
     """
     cluster = _convert_to_cluster(declared)
     if facts is None:
@@ -60,10 +60,11 @@ def resolve_cluster(
     # The record comes first. It holds the addresses and ids that hosts already have, and the steps below keep those.
     cluster = apply_cluster_record(cluster, facts)
 
-    # One host's address can decide another's, so this step repeats until no address changes.
+    # Find the address at which the other hosts reach each host.
     cluster = resolve_addresses(cluster, facts)
 
-    # The servers' configuration lists hosts by address. Only now can we tell which of those the inventory lacks.
+    # The servers' configuration files may list hosts that are neither in the inventory nor in the record. Add them to
+    # the record. The files list hosts by address, so this must follow the previous step.
     cluster = add_unrecorded_members(cluster, facts)
     cluster = forget_addresses_of_former_members(cluster)
 

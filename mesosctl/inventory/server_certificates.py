@@ -1,8 +1,8 @@
 """Checks an operator's certificate file for the ingress, so that a mistake is reported before HAProxy fails to load it.
 
 The ingress is the cluster's load balancer, HAProxy. The file is PEM, with the certificate, its chain and its private
-key. The rules for key sizes and signatures are those of OpenSSL's security level 2, which is the default on the
-supported systems.
+key. The limits for key sizes and signatures follow OpenSSL's security level 2, which is the default on the supported
+systems.
 """
 
 from __future__ import annotations
@@ -71,9 +71,10 @@ def find_chain_flaw(pem: str) -> ChainFlaw | None:
 
 
 def find_missing_issuer(pem: str) -> ChainFlaw | None:
-    """Return a flaw if the file lacks the certificate of its issuer. The file must have passed `find_chain_flaw`.
+    """Return a flaw if the file lacks the issuer of its first certificate. The file must have passed `find_chain_flaw`.
 
-    HAProxy loads such a file. It works if the issuer is a root that clients trust, which cannot be known here.
+    HAProxy does load such a file. Clients accept the certificate only if they trust the issuer as a root, and this
+    function cannot know whether they do.
     """
     from cryptography import x509
 

@@ -1,6 +1,8 @@
 """Decodes the text of an inventory file, and attaches the faulty line to each problem that was found in it.
 
-Error messages quote that line, so anything in it that may be a secret is masked first.
+The checks report an `UnplacedProblem`, which has only a message and a position (a `Mark`, with line and column). This
+module turns it into an `InventoryProblem`, which also has the file's path and the text of the line. Error messages
+quote that line, so anything in it that may be a secret is masked first.
 """
 
 from __future__ import annotations
@@ -18,9 +20,9 @@ LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Matches the line ends of YAML 1.1."""
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches the characters that YAML 1.1 forbids."""
-# These patterns find possible secrets in a line that may not be valid YAML: the value of a key such as `password`,
-# unless it only refers to a secret (`env:` or `file:`), and the password in a URL. They are compiled only if an
-# inventory has problems.
+# These patterns find possible secrets in a line, even if the line is not valid YAML. One kind of secret is the value of
+# a key such as `password`, unless the value is only a reference (`env:` or `file:`). The other kind is the password in
+# a URL. The patterns are left as strings, so that a valid inventory does not pay for compiling them.
 _SECRET_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
 _SECRET_IN_BLOCK_STYLE = _SECRET_KEY + r"(?P<secret>[^\s#{\[&*].*)"
 _SECRET_IN_FLOW_STYLE = _SECRET_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
@@ -63,9 +65,9 @@ class Source:
         return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
     def _place_problem(self, unplaced: UnplacedProblem) -> InventoryProblem:
-        """Return one problem with its line, in which secrets are masked.
+        """Return one problem with the text of its line, in which secrets are masked.
 
-        The problem's position is its `mark`. If that lies outside the text, the nearest position inside is used.
+        If the problem's position lies outside the text, the nearest position inside the text is used.
         """
         line = min(max(unplaced.mark.line, 1), len(self.lines))
         text = self.lines[line - 1]
@@ -73,7 +75,8 @@ class Source:
         if unplaced.mark.line > len(self.lines):
             column = len(text) + 1
 
-        # Lines and columns count from 1, and `caret` is an index into the masked line.
+        # Cut the line off at a known secret, and then mask whatever else looks like one. Columns count from 1, but
+        # `caret` counts from 0. It is where the error message will point in the masked line.
         visible_length = self._hidden.get(line, len(text) + 1) - 1
         visible_text = text[:visible_length] + (_MASK if visible_length < len(text) else "")
         source, caret = _mask_secrets(visible_text, caret=column - 1)
@@ -99,7 +102,8 @@ def _find_end_mark(before: str) -> Mark:
 def _mask_secrets(line: str, caret: int) -> tuple[str, int]:
     """Return the line with everything masked that may be a secret, and the new value of `caret`.
 
-    `caret` is an index into the line. It moves along with its character, or to the start of the mask that covers it.
+    `caret` is the index of the character that the error points to. Masking changes the line's length, so the index is
+    adjusted to stay on that character. If the character itself is masked, the index moves to the start of the mask.
     """
     key_pattern = _SECRET_IN_FLOW_STYLE if "{" in line else _SECRET_IN_BLOCK_STYLE
     for pattern in (key_pattern, _URL_PASSWORD):

@@ -1,7 +1,7 @@
-"""The top level of an inventory, `INVENTORY`, through which every other key is reached.
+"""Defines `INVENTORY`, the root of the tree that describes all keys of an inventory.
 
-The inventory is the YAML file that declares a cluster. The code that reads it, its JSON Schema, the reference page and
-the file that `mesosctl init` writes all start here.
+The inventory is the YAML file that declares a cluster. `INVENTORY` is used to read that file, and to generate its JSON
+Schema, its reference page and the file that `mesosctl init` writes.
 
 Do not add an ordinary key to this module. Declare it on its field in `mesosctl.model`, with `setting(...)`. Only the
 top-level keys that have no field in the class `DeclaredCluster` are declared here.
@@ -21,9 +21,9 @@ from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 
 COMPONENT_SECTIONS = {Role.MONITORING: Section(Monitoring), Role.INGRESS: Section(Ingress)}
-"""The sections that optional services declare in `tasks/sections`, each named like the service's role.
+"""The sections for optional services. Each section has the same name as the service's role.
 
-Their values are stored in `Cluster.own`.
+The cluster has no field for these sections. Their values are stored in the mapping `Cluster.own`.
 """
 
 _COMPONENT_KEYS = (
@@ -41,7 +41,8 @@ _COMPONENT_KEYS = (
     ),
 )
 
-# The loader merges the values of the next two keys into the hosts, and that of the third into `proxy`.
+# The next three keys need no field of their own. When the inventory is loaded, `ssh` and `host_settings` are merged
+# into the hosts, and `no_proxy` into `proxy`.
 _SSH_KEY = Key(
     "ssh",
     SSH,
@@ -76,12 +77,13 @@ def _list_top_level_keys() -> Iterator[Key]:
 
 
 INVENTORY = Section(DeclaredCluster, keys=_list_top_level_keys())
-"""The whole inventory. `mesosctl.inventory.assemble` builds the cluster from the values that it reads."""
+"""The description of the whole inventory. It parses the YAML into values, from which the cluster is then assembled."""
 
 
 def find_key_path(word: str) -> str:
-    """Return the path of the key named `word`, such as `mesos.quorum`, if exactly one section has it. Else return
-    "".
+    """Return the full path of the key named `word`, such as `mesos.quorum` for `quorum`.
+
+    Returns "" unless exactly one section has such a key.
     """
     paths = list(_find_paths(INVENTORY, "", word))
     return paths[0] if len(paths) == 1 else ""
