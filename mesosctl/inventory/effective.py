@@ -128,11 +128,11 @@ class _Listing:
 
         # `host.origins` has the agent settings that are set specially for this host, such as ("zone",) or ("flags",
         # "isolation"). It maps each to the path of the inventory key that sets it.
-        for (name, *inner), origin in host.origins.items():
-            value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
-            setting = self._make_setting((*path, name, *inner), value, line=self._lines.get(origin))
-            if origin[0] == host_settings.KEY:
-                entry_path = ".".join(origin[:2])  # such as `host_settings.large`
+        for (name, *inner_keys), key_path in host.origins.items():
+            value = getattr(host, name)[inner_keys[0]] if inner_keys else getattr(host, name)
+            setting = self._make_setting((*path, name, *inner_keys), value, line=self._lines.get(key_path))
+            if key_path[0] == host_settings.KEY:
+                entry_path = ".".join(key_path[:2])  # such as `host_settings.large`
                 setting = dataclasses.replace(setting, note=entry_path)
             yield setting
 

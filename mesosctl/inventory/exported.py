@@ -34,13 +34,13 @@ def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
 
 
-def require_lost_hosts(path: Path, present: str, new: str) -> None:
+def require_lost_hosts(path: Path, old_text: str, new_text: str) -> None:
     """Raise RefusedError if a new export lacks any address that the existing file has in `lost_hosts`.
 
     With such an export, the next command would unblock those hosts.
     """
-    kept = _read_lost_hosts(path, new)
-    if dropped := [address for address in _read_lost_hosts(path, present) if address not in kept]:
+    kept = _read_lost_hosts(path, new_text)
+    if dropped := [address for address in _read_lost_hosts(path, old_text) if address not in kept]:
         lost_hosts_setting = format_lost_hosts_setting((*kept, *dropped))
         raise RefusedError(
             f"the file has {', '.join(dropped)} in lost_hosts and Ansible's variables do not, so it was left unchanged",

@@ -75,7 +75,7 @@ HOST_SETTINGS = MapOf(
 
 
 def apply_to_hosts(
-    hosts: Sequence[Host], own: Mapping[str, Values], entries: Mapping[str, Values], reader: SettingsReader
+    hosts: Sequence[Host], hosts_section: Mapping[str, Values], entries: Mapping[str, Values], reader: SettingsReader
 ) -> tuple[Host, ...]:
     """Return the hosts with their specific settings and addresses applied.
 
@@ -93,7 +93,7 @@ def apply_to_hosts(
         for host in _resolve_members(name, values, hosts_by_name_or_address, reader):
             layer[host.name][KEY, name] = values
     for host in hosts:
-        own_layers[host.name]["hosts", host.name] = own[host.name]
+        own_layers[host.name]["hosts", host.name] = hosts_section[host.name]
 
     hosts = [_with_layers(host, (set_layers[host.name], own_layers[host.name]), reader) for host in hosts]
     addresses = _collect_addresses(entries, hosts_by_name_or_address, reader)

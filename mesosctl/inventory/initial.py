@@ -81,23 +81,23 @@ def parse_hosts_and_roles(
 
     # Start with the hosts that were given without a role, and add the entries from the role options. The same host may
     # appear in several options, so merge entries that have the same address.
-    unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
-    positions = {entry.address.lower(): position for position, entry in enumerate(unique)}
-    for entry in mentions:
-        position = positions.setdefault(entry.address.lower(), len(unique))
-        is_new_host = position == len(unique)
+    unique_entries, role_entries = entries[: len(arguments)], entries[len(arguments) :]
+    positions = {entry.address.lower(): position for position, entry in enumerate(unique_entries)}
+    for entry in role_entries:
+        position = positions.setdefault(entry.address.lower(), len(unique_entries))
+        is_new_host = position == len(unique_entries)
         if is_new_host:
-            unique.append(entry)
+            unique_entries.append(entry)
         try:
-            unique[position] = host_entry.merge_entries(unique[position], entry)
+            unique_entries[position] = host_entry.merge_entries(unique_entries[position], entry)
         except Wrong as wrong:
             raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
-    if not unique:
+    if not unique_entries:
         raise UsageError("no host is given", fix=f"give hosts as {host_entry.SYNTAX}")
 
-    hosts = _name_hosts(unique, are_named_after_address=False)
+    hosts = _name_hosts(unique_entries, are_named_after_address=False)
     roles: dict[Role, list[GivenHost]] = {}
-    for (role, _), entry in zip(role_words, mentions, strict=True):
+    for (role, _), entry in zip(role_words, role_entries, strict=True):
         roles.setdefault(role, []).append(hosts[positions[entry.address.lower()]])
     return hosts, roles
 
@@ -145,7 +145,7 @@ def _parse_entry(argument: str) -> HostEntry:
 
 
 def generate_inventory(
-    cluster: str,
+    cluster_name: str,
     hosts: Sequence[GivenHost],
     *,
     secure: bool = False,
@@ -167,7 +167,7 @@ def generate_inventory(
         "# The inventory of a cluster for mesosctl. The commented-out lines show other common keys;",
         "# `mesosctl validate --effective` lists all of them, with their values.",
         "",
-        f"name: {format_flow(_parse_argument(form.CLUSTER_NAME, text=cluster, argument=cluster))}",
+        f"name: {format_flow(_parse_argument(form.CLUSTER_NAME, text=cluster_name, argument=cluster_name))}",
         "",
         "# The edition of the defaults for production: limits for tasks, DNS names, secrets, firewall rules and more.",
         f"defaults: {editions.LATEST}",
@@ -330,20 +330,24 @@ def _list_unset_ssh_keys(user: str, *, has_key: bool) -> dict[str, Section | str
 
 def _comment_out_keys(keys: dict[str, Section | str], indent: str) -> list[str]:
     """Return the keys as comment lines that become valid YAML when `# ` is removed."""
-    return [f"{indent}# {line}" for name, kind in keys.items() for line in _format_common_keys(name, kind, "")]
+    return [
+        f"{indent}# {line}"
+        for name, value_or_section in keys.items()
+        for line in _format_common_keys(name, value_or_section, "")
+    ]
 
 
-def _format_common_keys(name: str, kind: Section | str, indent: str) -> Iterator[str]:
+def _format_common_keys(name: str, value_or_section: Section | str, indent: str) -> Iterator[str]:
     """Yield the YAML lines of the key `name`.
 
     `value_or_section` is the key's value as text, or else a section. For a section, its common keys are shown with
     example values.
     """
-    if isinstance(kind, str):
-        yield f"{indent}{name}: {kind}"
+    if isinstance(value_or_section, str):
+        yield f"{indent}{name}: {value_or_section}"
         return
     yield f"{indent}{name}:"
-    for key in kind.keys.values():
+    for key in value_or_section.keys.values():
         if key.common and isinstance(key.kind, Section):
             yield from _format_common_keys(key.name, key.kind, indent + "  ")
         elif key.common:

@@ -145,12 +145,12 @@ def _without_service_port(mention: _Mention, values: dict[str, Any], reader: Set
     For example, a master is often written as HOST:5050. If the port is the usual port of some other service, it is kept
     as the SSH port, with a warning.
     """
-    port, declared = mention.entry.port, _get_service_ports(values)
-    if port == declared.get(mention.role):
+    port, service_ports = mention.entry.port, _get_service_ports(values)
+    if port == service_ports.get(mention.role):
         return mention._replace(entry=mention.entry._replace(port=None))
 
     default_ports = _get_service_ports({})
-    roles_by_port = {number: role for ports in (default_ports, declared) for role, number in ports.items()}
+    roles_by_port = {number: role for ports in (default_ports, service_ports) for role, number in ports.items()}
     if port in roles_by_port:
         message = (
             f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[roles_by_port[port]]}"

@@ -163,7 +163,9 @@ def read_bytes(
     return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.get_key_lines())
 
 
-def _parse_cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> DeclaredCluster | None:
+def _parse_cluster(
+    text: str, path: Path, reader: SettingsReader, roleless_hosts: Mapping[str, str]
+) -> DeclaredCluster | None:
     """Parse, assemble and check an inventory, and report its problems to the reader.
 
     Return None if the text is not a YAML mapping. Otherwise a cluster is returned even if there are errors.
@@ -185,8 +187,11 @@ def _parse_cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping
     values = INVENTORY.read_values(normalize_list_keys(root), (), reader)
     if values is None:
         return None
-    if alone:
-        values["hosts"] = {**values.get("hosts", {}), **{name: {"address": alone[name]} for name in alone}}
+    if roleless_hosts:
+        values["hosts"] = {
+            **values.get("hosts", {}),
+            **{name: {"address": roleless_hosts[name]} for name in roleless_hosts},
+        }
 
     cluster = assemble_cluster(values, path, reader)
     check_cluster(cluster, reader)
