@@ -1,8 +1,9 @@
 """`mesosctl recover without-backup`: starts a new, empty Marathon after ZooKeeper has lost its data.
 
-A "former" Marathon is one whose state was lost. Its tasks keep running, so that they serve until the operator has
-deployed the apps again. A second call of the command, with `end_tasks`, then kills them. The framework ids of former
-Marathons are stored in ZooKeeper as "abandoned", which is how that second call finds their tasks.
+The Marathon whose state was lost is called a "former" Marathon. Its tasks are left running, so that they keep serving
+clients until the operator has deployed the apps again. The operator then runs the command a second time, with
+`end_tasks`, to kill these tasks. To let the second call find the tasks, the first call stores the former Marathons'
+framework ids in ZooKeeper, as "abandoned".
 """
 
 from __future__ import annotations
@@ -64,7 +65,8 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         servers = disasters.list_serving_hosts(cluster, context.facts)
         current_id, abandoned_ids = disasters.read_framework_ids(cluster, servers) if servers else ("", set())
         if not data_loss and not abandoned_ids:
-            # If the diagnosis finds another kind of disaster, raise that instead of the general error below.
+            # If the cluster is broken in another known way, raise the error for that case. It is more helpful than the
+            # general error below.
             refuse(disasters.diagnose(cluster, context.facts, context.unreachable))
             raise RefusedError(
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
@@ -76,7 +78,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         def is_former(framework_id: str) -> bool:
             if framework_id in abandoned_ids:
                 return True
-            # After a loss of data, all Marathons are former ones, except the one that ZooKeeper knows now (if any).
+            # After a loss of data, every Marathon is a former Marathon, unless ZooKeeper has its framework id now.
             return bool(data_loss) and (not current_id or framework_id not in ("", current_id))
 
         tasks = [task for task in workloads.tasks if is_former(task.framework_id)]
@@ -97,8 +99,8 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
             run_steps(context, make_client_stop_steps(), AGAIN)
             context = start_zookeeper(context, AGAIN)
             run_steps(context, services.make_start_steps(), AGAIN)
-            # Store the abandoned ids last. Once their node exists, the data no longer counts as lost, so a run that was
-            # interrupted after this point would not repeat the steps above.
+            # Store the abandoned ids last. Once they are stored, the data no longer counts as lost, and running the
+            # command again skips the steps above. So those steps must be complete by then.
             context.record_change("the previous Marathon is abandoned")
             with znodes.open_zookeeper(context.cluster) as zookeeper:
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE

@@ -1,8 +1,9 @@
 """Creates and starts the apps that `mesosctl restore --app` finds missing from the cluster.
 
-A `Comeback` is such an app or pod, with the definition that it will get. It is applied twice. `create_suspended`
-creates it without instances, and with a label that marks the restore as unfinished. Once its volumes have their data,
-`start_apps` applies it with its instances and without the label.
+A `Comeback` describes one such app or pod. The app's definition is sent to Marathon twice. First, `create_suspended`
+creates the app without instances, and with a label that marks the restore as unfinished. The caller then copies the
+backup's data into the app's volumes. Finally, `start_apps` sends the definition again, with its instances and without
+the label.
 """
 
 from __future__ import annotations
@@ -29,11 +30,12 @@ from mesosctl.shared.marathon_model.answers.verdict import Code, Verdict
 from mesosctl.shared.marathon_model.own_labels import BY_RESTORE, NEVER_ROOT, SUSPENDED
 
 SOURCE = "the backup"
-"""What messages call the origin of the definitions, in place of a file name."""
+"""The text that messages show in place of the name of a definition's file."""
 _ACCEPTED_WARNINGS = (*(code.value for code in Code), WAITING_DATA)
 """The ids of all warnings about probable mistakes in a definition.
 
-They are accepted, because the app has run with those mistakes before.
+These warnings would normally stop a deployment. A restore accepts them, because the app has run with the same mistakes
+before.
 """
 _CORRECT_DEFINITION_ADVICE = (
     "nothing was changed. To restore the data anyway, apply a corrected definition with `instances: 0`, and add "
@@ -45,25 +47,25 @@ class Obstacle(StrEnum):
     """Why a missing app comes back without instances."""
 
     NO_DATA = "no-data"
-    """The backup lacks its volumes, and it must not start on empty ones by itself."""
+    """The backup lacks the app's volumes, and the app must not start with empty volumes by itself."""
     NO_AGENT = "no-agent"
-    """Its constraints match none of the agents. Its restore stays unfinished until they do."""
+    """The app's constraints match none of the agents. Its restore stays unfinished until an agent matches."""
     OTHER_MESOS = "other-mesos"
-    """This cluster's agents cannot run it as it is."""
+    """The backup comes from another implementation of Mesos, and this cluster's agents cannot run the app as it is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Comeback:
-    """An app or a pod to bring back: one that is missing, or that an interrupted restore has created."""
+    """An app or a pod to bring back. Either it is missing, or an interrupted restore has already created it."""
 
     definition: Spec
-    """Its definition, with the number of instances that it had in the backup."""
+    """The app's definition, with the number of instances from the backup."""
     exists: bool
-    """Whether an interrupted restore has already created it."""
+    """Whether an interrupted restore has already created the app."""
     is_never_root: bool = False
-    """Whether it had Marathon's mark that keeps its tasks from running as root."""
+    """Whether the backup marks the app as one whose tasks must not run as root."""
     taken_ports: Sequence[int] = ()
-    """Those of its service ports that other apps have by now. Marathon assigns new ones instead."""
+    """The app's former service ports that now belong to other apps. Marathon assigns new ports instead."""
     obstacle: Obstacle | None = None
 
     @property
@@ -76,7 +78,7 @@ class Comeback:
 
     @property
     def suspended(self) -> Spec:
-        """The definition with which it is created: without instances, and labelled as an unfinished restore."""
+        """The definition for creating the app: without instances, and labelled as an unfinished restore."""
         labels = {**specs.labels_of(self.definition), SUSPENDED: BY_RESTORE}
         if self.is_never_root:
             labels[NEVER_ROOT] = "true"
@@ -84,15 +86,15 @@ class Comeback:
 
     @property
     def final(self) -> Spec:
-        """The definition that it has after the restore."""
+        """The definition that the app has after the restore."""
         return specs.with_instances(self.definition, 0) if self.obstacle else self.definition
 
 
 def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
-    """Whether a restore has created the app `present`, and the app has never run.
+    """Whether the app with the definition `present` was created by a restore, and has never run.
 
-    Only then may its volumes be filled without `--replace-volume`. `residents` are the cluster's instances with
-    persistent volumes.
+    Only such an app's volumes may be overwritten without `--replace-volume`. `residents` are the cluster's instances
+    with persistent volumes.
     """
     is_labelled = specs.labels_of(present).get(SUSPENDED) == BY_RESTORE and specs.instances_of(present) == 0
     app_instances = (resident for resident in residents if resident.app == present["id"])
@@ -104,8 +106,8 @@ def is_unfinished(present: Spec, residents: Iterable[Resident]) -> bool:
 def resume_comeback(present: Spec, saved: Spec) -> Comeback:
     """Return the comeback of an app that an interrupted restore has created.
 
-    The app keeps its `present` definition, in which the operator may have corrected what stopped the first restore.
-    Only the number of instances comes from the `saved` definition.
+    The app keeps its `present` definition, because the operator may have edited it to fix what stopped the first
+    restore. Only the number of instances comes from the `saved` definition.
     """
     definition = specs.without_labels(specs.definition_of(present), SUSPENDED, NEVER_ROOT)
     return Comeback(definition=specs.with_instances(definition, specs.instances_of(saved)), exists=True)
@@ -114,8 +116,9 @@ def resume_comeback(present: Spec, saved: Spec) -> Comeback:
 def make_comeback(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -> Comeback:
     """Return the comeback of a missing app, from its `saved` definition.
 
-    Marathon gives the service ports of a destroyed app to the next new one. Ports that now belong to one of the
-    `others` are therefore set to 0 in `saved`, unless the app has `requirePorts`.
+    When an app is destroyed, Marathon may give its service ports to a new app. So a port in `saved` may now belong to
+    one of the `others`, the cluster's present apps. Such a port is set to 0 in `saved`, which lets Marathon choose a
+    free port. An app with `requirePorts` keeps its ports.
     """
     used = {port_entry[field] for other in others for port_entry, field in _find_service_ports(other)}
     taken = []
@@ -127,14 +130,17 @@ def make_comeback(saved: Spec, others: Iterable[Spec], *, is_never_root: bool) -
 
 
 def _find_service_ports(definition: Spec) -> Iterator[tuple[Spec, str]]:
-    """Yield each part of the definition that has a service port, with the name of the field that holds it."""
+    """Yield each part of the definition that has a service port, with the name of the port's field."""
     mappings = (definition.get("container") or {}).get("portMappings") or ()
     yield from ((port, "port") for port in definition.get("portDefinitions") or () if port.get("port"))
     yield from ((mapping, "servicePort") for mapping in mappings if mapping.get("servicePort"))
 
 
 def find_secret_names(definition: Spec) -> dict[str, str]:
-    """Return the names of the secrets that a definition uses, by the field path under which Marathon reports them."""
+    """Return the names of the secrets that a definition uses.
+
+    The keys are field paths, in the form that Marathon uses in its error messages.
+    """
     declared = (definition.get("secrets") or {}).items()
     return {f"/secrets({local_name})/source": secret_name(secret["source"]) for local_name, secret in declared}
 
@@ -145,10 +151,10 @@ def validate_comebacks(
     groups: Sequence[Spec],
     coming_secrets: Collection[str],
 ) -> Verdict:
-    """Let Marathon check the final definitions and the groups in a dry run, and return its warnings.
+    """Let Marathon check the final definitions and the groups in a dry run, and return Marathon's warnings.
 
-    Raises RefusedError if Marathon would reject a definition. A missing secret does not count as a reason for rejection
-    if it is among `coming_secrets`, which the restore will set first.
+    Raises RefusedError if Marathon would reject a definition. `coming_secrets` are missing now, but the restore will
+    set them first. So errors about these secrets are ignored.
     """
     if not comebacks:
         return Verdict()
@@ -161,6 +167,7 @@ def validate_comebacks(
         if name in coming_secrets
     }
 
+    # `plan.verdict` is the result of the dry run. Its `refusals` are errors, and its `mistakes` are warnings.
     refusals = tuple(
         finding for finding in plan.verdict.refusals if (finding.id, finding.field) not in fields_with_coming_secret
     )
@@ -171,8 +178,8 @@ def validate_comebacks(
             error.what, fix="run this again once it has ended" if is_locked else _CORRECT_DEFINITION_ADVICE
         )
 
-    # `WAITING_DATA` warns that the trash has data of an app that is being created. The restore's plan lists such data
-    # itself.
+    # `WAITING_DATA` warns that an agent still keeps deleted volumes of an app that is being created. Drop this warning,
+    # because the restore's plan lists such volumes itself.
     mistakes = tuple(mistake for mistake in plan.verdict.mistakes if mistake.code != WAITING_DATA)
     return structs.replace(plan.verdict, refusals=(), mistakes=mistakes)
 
@@ -190,9 +197,9 @@ def start_apps(connection: ClusterConnection, comebacks: Sequence[Comeback], emi
 
 
 def _make_release(definitions: Sequence[Spec], options: WaitOptions) -> ApplyApps:
-    """Return the operation that applies these definitions to Marathon, which is called a "release".
+    """Return a "release": the operation that sends these definitions to Marathon and waits for the result.
 
-    A failure is not rolled back, because there is no better version to return to.
+    A failed release is not rolled back, because there is no better version to return to.
     """
     return ApplyApps(
         definitions=[Definition(SOURCE, body) for body in definitions],

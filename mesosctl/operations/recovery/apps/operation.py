@@ -1,19 +1,12 @@
 """The operation behind `mesosctl restore --app`, which brings back single apps and pods from a backup.
 
-A missing app is created again from the backup's definition. An app that exists keeps its definition. The backup's data
-is copied into the persistent volumes of missing apps, and with `--replace-volume` also into those of existing ones.
+A missing app is created again from the backup's definition. The plan for that is called a `Comeback`. An app that
+exists keeps its definition.
 
-Words used here:
+Copying the backup's data into an app's persistent volumes is called a "refill". Missing apps are always refilled, and
+existing apps only with `--replace-volume`. An agent keeps replaced or destroyed volumes for a while, in its "trash".
 
-- comeback: the plan to create one missing app again.
-- refill: the copying of the backup's data into the volumes of one app.
-- resident: an instance with persistent volumes. Its `site` is its host and its volumes.
-- trash: where an agent keeps replaced or destroyed volumes for a while. Each of them is an "entry".
-- holdings: the volumes and the trash of each agent. `VolumeUsers` has them, together with all residents.
-- outgrowing: the move from the bundled runtime (mesosctl's own Mesos) to another Mesos. An `Arrival` lists what will
-  work differently after it.
-- never-root mark: Marathon's mark on an app whose tasks must not run as root.
-- refusal: a problem that stops the restore, unless the operator overrides it with `--accept`.
+If the restore would lose something, a "refusal" stops it, unless the operator overrides the refusal with `--accept`.
 """
 
 from __future__ import annotations
@@ -68,15 +61,18 @@ class AppPlan:
 
     saved: SavedApp
     definition: Spec
-    """The definition that it will run with."""
+    """The definition that the app will run with."""
     comeback: Comeback | None = None
-    """How it is created again. None if it exists, and keeps its definition."""
+    """How the app is created again. None if the app exists, and keeps its definition."""
     refill: RefillPlan | None = None
-    """How its volumes get the backup's data. None if no volume will be filled."""
+    """How the app's volumes get the backup's data. None if no volume will be filled."""
     unavailable: Sequence[Resident] = ()
-    """Its instances whose volumes no agent reports, and which this restore leaves as they are."""
+    """The app's instances whose volumes are not reported by any agent. This restore leaves them unchanged.
+
+    `Resident` is Marathon's word for an instance with persistent volumes.
+    """
     loss: LostVolume | None = None
-    """Set if the app lost a volume after the backup was made, and this restore does not fill the empty replacement."""
+    """A volume that the app has lost since the backup was made. Set only if this restore does not refill the app."""
 
     @property
     def instances(self) -> int:
@@ -104,26 +100,32 @@ class PreviousData:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreAppsPlan(Plan):
-    """What `restore --app` will do, and what the operator should know before it does."""
+    """What `restore --app` will do, and what the operator should know beforehand."""
 
     apps: Sequence[AppPlan] = ()
     groups: Sequence[Spec] = ()
     """The selected groups that are missing."""
     jobs: Sequence[str] = ()
-    """The backup's jobs in the selected groups, which are not restored."""
+    """The backup's jobs in the selected groups. Jobs are not restored, so these are only reported."""
     secrets: Sequence[ComparedSecret] = ()
     previous: Sequence[PreviousData] = ()
     """The current contents of the volumes that will be filled."""
     endangered: Sequence[EndangeredEntry] = ()
-    """The entries of the trash that may be deleted to make room for the restored data."""
+    """The volumes in the trash that may be deleted to make room for the restored data."""
     newer: Sequence[StoredVolume] = ()
-    """Data of these apps in the trash, or in volumes without an instance, that may be newer than the backup's."""
+    """Unused volumes of these apps whose data may be newer than the backup. They are in the trash, or have no
+    instance.
+    """
     verdict: Verdict = field(default_factory=Verdict)
-    """Marathon's findings about the definitions of the missing apps."""
+    """The warnings from Marathon's dry run of the missing apps' definitions."""
     arrival: outgrowing.Arrival | None = None
-    """Set if the backup comes from the bundled runtime (mesosctl's own Mesos), and the cluster runs another."""
+    """What will work differently, if the backup comes from mesosctl's own Mesos and the cluster runs another Mesos."""
     is_marathon_current: bool = True
-    """False if Marathon is too old to restore an app's never-root mark and the host names of its instances."""
+    """False if Marathon is too old for a complete restore.
+
+    An old Marathon cannot restore the host names of instances, nor the mark that keeps an app's tasks from running as
+    root.
+    """
 
     @property
     def comebacks(self) -> list[Comeback]:
@@ -135,15 +137,16 @@ class RestoreAppsPlan(Plan):
 
     @property
     def mismatched_secrets(self) -> list[str]:
-        """The names of the secrets that refilled apps use, and whose present value differs from the backup's."""
+        """The names of the secrets whose present value differs from the backup's, if a refilled app uses them."""
         filled = (app for app in self.apps if app.refill)
         used = {name for app in filled for name in comeback.find_secret_names(app.definition).values()}
         return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
 
     def is_within_reach(self, entry: StoredVolume) -> bool:
-        """Whether `volume restore` will still be able to give this trash entry to its app after the restore.
+        """Whether `mesosctl volume restore` can still give this trashed volume back to its app after this restore.
 
-        An entry cannot leave its disk. So if the app is refilled, it must have a volume on that disk.
+        A volume in the trash cannot leave its disk. So if the app is refilled, the app must have a volume on the same
+        disk.
         """
         refill_plan = next((app.refill for app in self.apps if app.saved.id == entry.app), None)
         if refill_plan is None:
@@ -159,7 +162,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     """Restores the selected apps, pods and groups of a backup."""
 
     data: Data
-    """The backup's contents of ZooKeeper."""
+    """The ZooKeeper data in the backup."""
     made: float
     """When the backup was made, in seconds since the epoch."""
     selection: Collection[str]
@@ -169,18 +172,18 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
     saved: SavedData | None = None
-    """The backup's data of persistent volumes, or None if it has none."""
+    """The contents of the persistent volumes in the backup, or None if the backup has no volumes."""
     registries: Sequence[str] = ()
-    """The Docker registries for which the backup's cluster had logins."""
+    """The Docker registries that had logins in the backup's cluster."""
     emit: EmitAppEvent = field(default=lambda event: None)
     """Receives the progress of the apps as they start."""
     action = "restore"
     accepts_with = "restore"  # the command whose `--accept` overrides the refusals
 
     def hosts(self, context: ClusterReader) -> Sequence[Host]:
-        """Return the hosts to lock, which are none.
+        """Return no hosts, because this operation need not lock any.
 
-        Nothing is configured on a host, and an agent refuses to fill a volume that is in use.
+        It changes no host's configuration, and an agent itself refuses to fill a volume that is in use.
         """
         return ()
 
@@ -194,6 +197,8 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         with closing(ClusterConnection.open_through_ssh(context.cluster)) as connection:
             marathon = connection.marathon
             present = {member.id: member.body for member in specs.list_group_members(marathon.group("/"))}
+            # `volume_users` is a snapshot of all instances with volumes. If a selected app has volumes, it also lists
+            # each agent's volumes and trash (the "holdings").
             has_volumes = any(app.spec.resident for app in selected)
             volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
@@ -243,7 +248,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def _require_saved_volumes(self, selected: Sequence[SavedApp]) -> None:
         """Raise RefusedError if `--replace-volume` names an app whose data is not in the backup.
 
-        Otherwise the command would seem to succeed without having replaced anything.
+        Without this check, the command would seem to succeed although it had replaced nothing.
         """
         with_data = [app.id for app in selected if app.instances]
         lacking = [app.id for app in selected if app.lacks_data and is_selected(app.id, self.replaced)]
@@ -275,8 +280,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     ) -> outgrowing.Arrival | None:
         """Return what will work differently for the missing apps on this cluster's Mesos.
 
-        Returns None if no app is missing, or if this is no move from the bundled runtime to another Mesos. Apps that
-        exist are ignored, because their definitions do not come from the backup.
+        A cluster is "outgrowing" mesosctl's own Mesos if it restores a backup from that Mesos into another
+        implementation. Returns None if that is not the case, or if no app is missing. Apps that exist are ignored,
+        because their definitions do not come from the backup.
         """
         arriving = [app for app in selected if app.id in comebacks]
         if not (arriving and outgrowing.is_outgrowing(context.cluster, context.facts, self.data)):
@@ -321,7 +327,8 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         if app.instances and is_selected(app.id, self.replaced):
             refill_plan = _plan_refill(context, app, definition, users, is_new=False)
             return AppPlan(saved=app, definition=definition, refill=refill_plan)
-        # A refill makes Marathon hold the instances stopped until it has finished.
+        # During a refill, Marathon holds the instances stopped. A hold that is still there shows that a refill was
+        # interrupted.
         if any(resident.app == app.id and resident.held_for == refill.HOLD for resident in users.residents):
             raise RefusedError(
                 f"{app.id} is stopped, because the replacement of its data was interrupted",
@@ -330,7 +337,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return AppPlan(saved=app, definition=definition, unavailable=_find_unavailable(app, users))
 
     def _list_fills(self, context: ClusterReader, apps: Sequence[AppPlan]) -> Iterator[Fill]:
-        """Yield the size of each volume that will be filled, and where it is or may be created."""
+        """Yield a `Fill` for each volume that will be filled: its size, its id if it exists, and its possible hosts."""
         for app in apps:
             if app.refill and self.saved:
                 existing_ids = {replacement.saved: replacement.volume.id for replacement in app.refill.replacements}
@@ -339,16 +346,17 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
                     yield Fill(size=self.saved.size_of(volume), volume_id=existing_ids.get(volume, ""), hosts=hosts)
 
     def _find_newer_data(self, selected: Sequence[SavedApp], users: VolumeUsers) -> list[StoredVolume]:
-        """Return the trash entries and ownerless volumes of these apps that may be newer than the backup's data.
+        """Return the unused volumes of these apps that may be newer than the backup's data.
 
-        If the backup lacks an app's data, all of that app's entries and ownerless volumes are returned, however old.
+        A volume is unused if it is in the trash, or if no instance can use it. If the backup lacks an app's data, all
+        unused volumes of that app are returned, however old they are.
         """
         saved_at = {app.id: 0.0 if app.lacks_data else self.made for app in selected}
         # `entry.since` is the time at which the entry was put into the trash.
         trash = (entry for agent in users.holdings for entry in agent.trash if entry.app in saved_at)
         trashed = [entry for entry in trash if entry.since is None or entry.since > saved_at[entry.app]]
         live = (volume for volume in users.list_valid_volumes() if volume.app in saved_at and not volume.empty)
-        # An orphaned volume was reserved under a former framework id, so its instance cannot use it.
+        # An orphaned volume was reserved under a framework id that Marathon no longer has, so no instance can use it.
         return [*trashed, *(volume for volume in live if users.is_orphaned(volume) or not users.find_owner(volume))]
 
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
@@ -401,9 +409,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         return Outcome()
 
     def _fill_volumes(self, plan: RestoreAppsPlan, context: ClusterWriter) -> list[Refill]:
-        """Fill the volumes of one app after the other. Return the refills, so that the caller can wait for their
-        apps.
-        """
+        """Fill the volumes of one app after the other. Return the refills, so that the caller can wait for the apps."""
         refills = []
         for app in plan.apps:
             if app.refill and self.saved:
@@ -417,9 +423,9 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
 
 def _find_unavailable(app: SavedApp, users: VolumeUsers) -> list[Resident]:
-    """Return the app's instances whose volumes no agent reports.
+    """Return the app's instances whose volumes are not reported by any agent.
 
-    The list is empty if the saved definition has no volumes, because the agents may then not have been asked.
+    The list is empty if the saved definition has no volumes, because the agents may not have been asked in that case.
     """
     app_instances = (resident for resident in users.residents if resident.app == app.id)
     return [resident for resident in app_instances if app.spec.resident and users.lacks_volumes(resident)]
@@ -430,13 +436,14 @@ def _plan_refill(
 ) -> RefillPlan:
     """Plan how the app's volumes get the backup's data.
 
-    Raises RefusedError if the volumes cannot be filled. It is also raised if an instance would give up its lost
-    volumes, but none of the agents that could take the instance responds.
+    Raises RefusedError if the volumes cannot be filled. For example, an instance with lost volumes needs new volumes,
+    so at least one agent that could run the instance must respond.
     """
     if not _find_unavailable(app, users):
         return refill.plan_refill(app, definition, users, is_new=is_new)
 
-    # To "start over" is to give up lost volumes and to stay stopped with new ones. An old Marathon cannot do that.
+    # An instance "starts over" when it gives up its lost volumes, gets new volumes, and stays stopped. An old Marathon
+    # does not support that.
     with context.apis() as apis:
         can_start_over = Residents(apis.marathon).can_start_over()
     plan = refill.plan_refill(app, definition, users, is_new=is_new, can_start_over=can_start_over)
@@ -452,9 +459,10 @@ def _plan_refill(
 
 
 def _require_available(apps: Sequence[AppPlan]) -> None:
-    """Raise RefusedError if no agent reports the volume of an app whose data is in the backup.
+    """Raise RefusedError if an app's data is in the backup, but no agent reports the app's present volume.
 
-    This is called if the restore has nothing to do. It must not seem to succeed while such an app waits for its data.
+    This is called if the restore has nothing to do. The command must not seem to succeed while such an app is waiting
+    for its data.
     """
     for app in apps:
         if app.unavailable and app.saved.instances:
@@ -486,8 +494,7 @@ def _find_obstacle(
 def _list_previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:
     """Return the contents that the restore will replace in the volumes of existing apps.
 
-    The volumes of an app that an interrupted restore has created are omitted, because they hold only a copy of the
-    backup.
+    An app that an interrupted restore has created is left out, because its volumes hold only a copy of the backup.
     """
     existing = {app.saved.id for app in apps if not app.comeback}
     return [
@@ -504,7 +511,8 @@ def _list_previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: F
 def _require_still_missing(connection: ClusterConnection, comebacks: Sequence[Comeback]) -> None:
     """Raise RefusedError if one of the missing apps exists by now.
 
-    A pipeline may have deployed it while the operator was being asked, and that definition must not be replaced.
+    A CI pipeline may have deployed the app while the operator was reading the plan. The restore must not replace that
+    definition.
     """
     missing = {item.id for item in comebacks if not item.exists}
     if not missing:
@@ -553,10 +561,10 @@ def _check_lost_volumes(plan: RestoreAppsPlan) -> Iterator[Problem]:
 
 
 def _check_split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
-    """Yield a refusal for each app that would get a new volume behind a virtual IP which serves another app's data.
+    """Yield a refusal for each restored app that would share a virtual IP with another app, but not its data.
 
-    Marathon's other warnings about the definitions are ignored. This warning is the only one that depends on what has
-    been deployed since the backup.
+    Clients of that IP would be split between two sets of data. Marathon's other warnings about the definitions are
+    ignored. This warning is the only one that depends on what has been deployed since the backup.
     """
     for mistake in plan.verdict.mistakes:
         if mistake.code == Code.SPLIT_DATA:
@@ -565,7 +573,10 @@ def _check_split_data(plan: RestoreAppsPlan) -> Iterator[Problem]:
 
 
 def _check_old_marathon(plan: RestoreAppsPlan) -> Iterator[Problem]:
-    """Yield a refusal for the never-root marks and for the host names that an old Marathon cannot restore."""
+    """Yield a refusal for each thing that an old Marathon cannot restore.
+
+    These are the mark that keeps an app's tasks from running as root, and the host names of instances.
+    """
     fix = "upgrade the cluster first: mesosctl upgrade"
     if marked := [item.id for item in plan.comebacks if item.is_never_root]:
         text = f"this Marathon would let these run as root, which they were kept from: {list_some(marked, 'in all')}"

@@ -1,20 +1,15 @@
 """Copies a backup's data into the persistent volumes of one app, for `mesosctl restore --app`.
 
-`plan_refill` matches the instances in the backup with the app's present ones. `Refill` then holds the present
-instances, fills their volumes, and releases them.
+`plan_refill` matches the instances in the backup with the app's present instances. `Refill` then "holds" the present
+instances, which means that Marathon keeps them stopped. It fills their volumes, and releases the holds.
 
 All instances are stopped together, because a member of a database that kept running would replicate its damaged data to
-the others. The holds never expire: once one volume has been filled, no instance may start before all have been.
+the other members. The holds never expire: once one volume has been filled, no instance may start before all volumes
+have been filled.
 
-Words used here:
-
-- resident: an instance with persistent volumes. `Residents` is the client of Marathon's API for them.
-- site: the host and the volumes that an instance has. It is None until the volumes have been created.
-- hold: to make Marathon keep an instance stopped.
-- suspended: an instance that was stopped by scaling its app down. It keeps its volumes.
-- orphaned: a volume that Marathon reserved under a former framework id, and so cannot use.
-- host name: the name that an instance has for itself, such as `db-0`. It is not the name of its agent.
-- `VolumeUsers`: a snapshot of the agents' volumes and of all residents.
+Marathon calls an instance with persistent volumes a `Resident`. A resident's `site` is its agent and its volumes, and
+is None until the volumes have been created. A resident is `suspended` if it was stopped by scaling its app down. It
+then keeps its volumes.
 """
 
 from __future__ import annotations
@@ -41,7 +36,7 @@ from mesosctl.operations.storage.volume_users import UNFINISHED_RESTORE, WAIT_SE
 from mesosctl.shared.marathon_model.answers.residents import Resident
 
 HOLD = UNFINISHED_RESTORE
-"""The reason under which Marathon records the holds."""
+"""The reason that this module gives Marathon for its holds. It distinguishes them from other commands' holds."""
 _NOTICE_LOST_HOST_SECONDS = 120.0
 """How long the master may take to notice that a host is lost."""
 
@@ -69,16 +64,19 @@ class RefillPlan:
 
     app: str
     assignments: Sequence[Assignment]
-    """One for each instance in the backup, in the order in which new instances are added."""
+    """An assignment for each instance in the backup. New instances are added in this order."""
     names: Mapping[str, str]
     """Maps the name of each volume in the backup to its name in the app's definition."""
     replacements: Sequence[Replacement]
     untouched: Sequence[StoredVolume]
-    """The app's volumes for which the backup has no data."""
+    """The app's volumes that keep their contents, because the backup has no data for them."""
     stranded: Sequence[Resident]
-    """Suspended instances whose volumes are orphaned or lost. They are removed, and new instances take their place."""
+    """Suspended instances that cannot use their volumes. They are removed, and new instances take their place.
+
+    The volumes are either lost or "orphaned", which means reserved under a framework id that Marathon no longer has.
+    """
     lost: Sequence[Resident] = ()
-    """Instances whose volumes no agent reports. They give up these volumes, and get new ones."""
+    """Instances whose volumes are not reported by any agent. They give up these volumes, and get new ones."""
 
     @property
     def targets(self) -> list[Resident]:
@@ -91,10 +89,11 @@ class RefillPlan:
 
     @property
     def needs_renaming(self) -> bool:
-        """Whether data may go to an instance whose host name differs from the one in the backup.
+        """Whether an instance may have to be renamed to the host name that goes with its data.
 
-        If an app has only one instance, its host name ends in `-0`. So a single saved instance whose host name ends in
-        `-0` needs no renaming.
+        An instance's host name is its own name, such as `db-0`, and not the name of its agent. Renaming may be needed
+        whenever data goes to an instance with another id. The exception is a single saved instance whose name ends in
+        `-0`, because an app's only instance gets that name anyway.
         """
         with_hostname = (item for item in self.assignments if item.saved.hostname)
         reassigned = [item.saved for item in with_hostname if not (item.target and item.target.id == item.saved.id)]
@@ -104,13 +103,17 @@ class RefillPlan:
 def plan_refill(
     app: SavedApp, definition: Spec, users: VolumeUsers, *, is_new: bool, can_start_over: bool = True
 ) -> RefillPlan:
-    """Match the backup's instances with the present ones of the app, and return which volume gets which data.
+    """Match the backup's instances with the app's present instances, and return which volume gets which data.
 
-    `definition` is the definition that the app will have, and `is_new` means that the restore creates the app.
-    `can_start_over` is False for the Marathon of mesosctl before 0.7, which cannot hold an instance that gives up its
-    volumes. Raises RefusedError if the volumes cannot be filled now.
+    `definition` is the definition that the app will have. `users` is a snapshot of all residents and of the agents'
+    volumes. `is_new` means that the restore creates the app.
+
+    An instance "starts over" when it gives up its lost volumes and is held with new volumes. `can_start_over` is False
+    for the Marathon of mesosctl before 0.7, which does not support that.
+
+    Raises RefusedError if the volumes cannot be filled now.
     """
-    # The obstacle is the error with which Marathon failed to list its instances.
+    # `obstacle` is set if Marathon failed to list its instances.
     if users.obstacle:
         raise RefusedError(users.obstacle.what, where=users.obstacle.where, fix=users.obstacle.fix)
 
@@ -126,7 +129,8 @@ def plan_refill(
         _assign_for_new_app(app.instances, usable) if is_new else _assign_for_existing_app(app.instances, usable)
     )
 
-    # An instance whose volumes no agent reports gets new ones. An old Marathon has to replace the whole instance.
+    # If no agent reports an instance's volumes, the instance gets new volumes. With an old Marathon, the whole instance
+    # is replaced instead.
     lost = [item.target for item in assignments if item.target and users.lacks_volumes(item.target)]
     if not can_start_over:
         _require_suspended(lost, "is lost")
@@ -152,10 +156,10 @@ def plan_refill(
 
 
 def _map_volume_names(app: SavedApp, defined: Sequence[str]) -> dict[str, str]:
-    """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if one has no match.
+    """Map each volume name in the backup to one of the `defined` names. Raises RefusedError if a name has no match.
 
-    If the backup and the definition each have a single volume, the names may differ, because an app that was created
-    again may call its volume something else.
+    If the backup and the definition each have a single volume, the two names may differ. An app that was created again
+    may call its volume something else.
     """
     saved = sorted({volume.path for volume in app.volumes})
     if len(saved) == len(defined) == 1:
@@ -188,23 +192,25 @@ def _require_suspended(stranded: Sequence[Resident], state: str) -> None:
 def _assign_for_new_app(saved: Sequence[SavedInstance], added: Sequence[Resident]) -> list[Assignment]:
     """Assign the saved instances of an app that the restore creates, in reverse order.
 
-    `saved` lists the running instances before the suspended ones. When the app is scaled up, Marathon starts the
-    instances that were added last. So those for the data of suspended instances must be added first. `added` has the
-    instances that an interrupted restore has already added, in that same order.
+    When the app is scaled up later, Marathon first starts the instances that were added last. Those instances should
+    have the data of the instances that were running at the time of the backup. `saved` lists the running instances
+    first, so it is reversed.
+
+    `added` has the instances that an interrupted restore has already added, in the order of their creation.
     """
     return _match_instances(saved[::-1], added)
 
 
 def _assign_for_existing_app(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
-    """Assign the saved instances to the app's present ones, and prefer those that are not suspended."""
+    """Assign the saved instances to the app's present instances. Targets that are not suspended are preferred."""
     return _match_instances(saved, sorted(residents, key=lambda resident: resident.suspended))
 
 
 def _match_instances(saved: Sequence[SavedInstance], residents: Sequence[Resident]) -> list[Assignment]:
     """Return an assignment for each saved instance.
 
-    The target of an instance is the resident with the same id, or else one with the same host name, or else the first
-    that is still free. If no resident is left, the target is None.
+    The target is the resident with the same id. Failing that, it is a resident with the same host name, or finally the
+    first resident that is still free. If no resident is left, the target is None.
     """
     rules: Sequence[Callable[[SavedInstance, Resident], bool]] = (
         lambda instance, resident: instance.id == resident.id,
@@ -224,9 +230,9 @@ def _match_instances(saved: Sequence[SavedInstance], residents: Sequence[Residen
 def _plan_replacements(
     saved: SavedInstance, target: Resident, names: Mapping[str, str], on_agents: Mapping[str, StoredVolume]
 ) -> list[Replacement]:
-    """Pair each volume of a saved instance with the existing volume of `target` that gets its data.
+    """Pair each volume of a saved instance with the volume of `target` that gets its data.
 
-    The list is empty if the target has no volumes yet. Raises RefusedError if it cannot be filled now.
+    The list is empty if the target has no volumes yet. Raises RefusedError if the target cannot be filled now.
     """
     if target.held_for not in ("", HOLD):
         raise RefusedError(f"{target.app} is held stopped for {target.held_for}", fix="finish that first")
@@ -269,7 +275,7 @@ class Refill:
         self._data = data
         self._renames = renames
         self._newly_held: list[Resident] = []
-        """The instances with existing volumes that were not held until this refill stopped them."""
+        """The instances that this refill has put on hold, if they already had volumes and were not held before."""
         self._volumes_may_have_changed = False
         self._released: list[Resident] = []
 
@@ -353,9 +359,10 @@ class Refill:
         residents.start_over(instance.id, host, HOLD)
 
     def _create_volumes(self, residents: Residents, instance: Resident | None, number: int) -> Resident:
-        """Hold the instance, or add a held one if it is None, and return it once Marathon has created its volumes.
+        """Hold an instance that has no volumes, and return it once Marathon has created them.
 
-        `number` is its position among the assignments, for the message.
+        If `instance` is None, a new instance is added to the app. `number` is the instance's position among the
+        assignments, for the message.
         """
         app, count = self._plan.app, len(self._plan.assignments)
         position = f" (instance {number} of {count})" if count > 1 else ""
@@ -413,20 +420,24 @@ class Refill:
     def _find_inventory_name(self, instance: Resident) -> str:
         """Return the inventory's name for the agent that has an instance's volumes, or "" if it is unknown.
 
-        With that name only one agent has to be asked for a volume. Asking all agents would mean waiting for a lost one.
+        With that name, only one agent has to be asked for a volume. Asking all agents would be slow if one of them is
+        down.
         """
         cluster, hostname = self._context.cluster, instance.site.host if instance.site else ""
         return next((host.name for host in cluster.hosts if hostname in list_agent_hostnames(cluster, host)), "")
 
     def _note_end_of_stream(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
-        """Yield the chunks, and then note that a volume may have changed. It cannot change before its stream ends."""
+        """Yield the chunks, and then note that a volume may have changed.
+
+        The agent replaces a volume's contents only after it has received the whole stream.
+        """
         yield from chunks
         self._volumes_may_have_changed = True
 
     def _resume_if_unchanged(self) -> None:
-        """After a failure, let the instances that this refill has stopped start again.
+        """After a failure, release the instances that this refill has stopped, so that they can start again.
 
-        They stay held if a volume may already have changed.
+        The instances stay held if a volume may already have changed.
         """
         if self._newly_held and not self._volumes_may_have_changed:
             with suppress(MesosctlError):
@@ -445,7 +456,7 @@ class Refill:
 
     @contextmanager
     def _connect_residents(self, timeout: float = WAIT_SECONDS) -> Iterator[Residents]:
-        """Yield a client for Marathon's residents.
+        """Yield a client for Marathon's API for residents.
 
         Each step gets a new client, because an idle connection may drop during a long transfer.
         """

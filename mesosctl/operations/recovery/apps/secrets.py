@@ -1,7 +1,7 @@
 """Compares the cluster's secrets with those in a backup, and sets the missing ones, for `mesosctl restore --app`.
 
 A secret is a value that Marathon stores for apps, encrypted, in ZooKeeper. Only the secrets that the restored apps use
-are examined, and one that exists is never overwritten.
+are examined. A secret that exists in the cluster is never overwritten.
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ class SecretState(StrEnum):
     """How a secret in the cluster compares with the one in the backup."""
 
     MISSING = "missing"
-    """It will be set to the backup's value."""
+    """The cluster lacks the secret. It will be set to the backup's value."""
     SAME = "same"
     DIFFERS = "differs"
-    """It keeps its present value."""
+    """The secret keeps its present value."""
     UNKNOWN = "unknown"
-    """It keeps its present value. That value or the backup's cannot be read."""
+    """The cluster's value or the backup's value cannot be read. The secret keeps its present value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,17 +48,17 @@ class _EncryptedValue(msgspec.Struct, frozen=True):
     """The part of a secret's record in ZooKeeper that holds its current value."""
 
     key: str
-    """The fingerprint of the key with which `data` is encrypted."""
+    """The fingerprint of the key that was used to encrypt `data`."""
     data: bytes
 
 
 def compare_secrets(
     context: ClusterReader, marathon: MarathonClient, backup: Data, keys: SecretKeys, names: Collection[str]
 ) -> list[ComparedSecret]:
-    """Compare each of the named secrets that the backup has with the cluster's, and return the results.
+    """Compare the backup's value of each secret in `names` with the cluster's value.
 
-    `keys` are the backup's encryption keys. Raises RefusedError if the cluster's secrets cannot be listed, or if a
-    secret is missing and its saved value cannot be decrypted.
+    Secrets that are not in the backup are left out. `keys` are the backup's encryption keys. Raises RefusedError if the
+    cluster's secrets cannot be listed, or if a secret is missing and its saved value cannot be decrypted.
     """
     names = sorted(trees.list_secrets(backup).keys() & set(names))
     if not names:
@@ -91,7 +91,7 @@ def set_missing(context: ClusterWriter, marathon: MarathonClient, secrets: Seque
     """Set the secrets that were missing to their values in the backup."""
     client = SecretClient(marathon)
     missing = [secret for secret in secrets if secret.state is SecretState.MISSING]
-    # Look again, because somebody may have set one while the operator was being asked.
+    # List the secrets again, because somebody may have set one of them while the operator was reading the plan.
     existing = client.secrets() if missing else {}
     for secret in missing:
         if secret.name not in existing:
