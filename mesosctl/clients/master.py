@@ -1,7 +1,9 @@
-"""The client of the leading Mesos master that mesosctl's commands use.
+"""A client of the leading Mesos master, for mesosctl's commands.
 
-It lists agents, tasks and frameworks, and makes the operator calls that take an agent out of service. It works with
-Apache Mesos and with mesosctl's own master. Only the latter has the routes under `/page/`, so their data is optional.
+It lists agents, tasks and frameworks, and makes the operator API calls that take an agent out of service.
+
+It works with Apache Mesos, and with the compatible master that comes with mesosctl. Only mesosctl's master has the
+routes under `/page/`. If those routes are missing, the methods that use them return empty results.
 """
 
 from __future__ import annotations
@@ -26,11 +28,12 @@ ELECTION_SECONDS = 30.0
 NOT_LEADING = (307, 503)
 """The HTTP statuses of a master that is not leading.
 
-It responds with 307 if it knows the leader, and with 503 if it knows none or is still starting.
+Such a master responds with 307 if it knows the leader. It responds with 503 if it knows no leader, or is still
+starting.
 """
 SCALARS = ("cpus", "mem", "disk", "gpus")
 _MAX_AGENT_IDS_IN_URL = 50
-"""If the usage of more agents than this is needed, the request lists none, and so gets the usage of all agents."""
+"""A request for resource usage lists at most this many agents. If more are needed, it asks for all agents."""
 _MISSING_PASSWORDS_ADVICE = (
     "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
 )
@@ -46,22 +49,25 @@ class Agent:
     """Its address and port, as `ip:port`."""
     deactivated: bool
     state: str
-    """`DRAINING`, `DRAINED`, or "" if it was not drained."""
+    """The drain state: `DRAINING`, `DRAINED`, or "" if no drain was requested."""
     attributes: Mapping[str, str] = field(default_factory=dict)
     """Its attributes, including `@region` and `@zone` if it has a fault domain."""
     total: Mapping[str, float] = field(default_factory=dict)
-    """Its scalar resources."""
+    """The agent's scalar resources, by the names in `SCALARS`."""
     free: Mapping[str, float] = field(default_factory=dict)
-    """The part of its scalar resources that no task uses."""
+    """The part of `total` that no task uses."""
     connected: bool = True
     held: Sequence[Json] = field(default=(), compare=False, repr=False)
-    """The JSON of the resources that are in use, reserved dynamically, or in persistent volumes.
+    """The JSON of each resource that is taken, because it is in use, reserved dynamically, or a persistent volume.
 
     Each resource's `role` is set to the role of its static reservation, or to `*` if it has none.
     """
 
     def value_of(self, name: str) -> str | None:
-        """Return this agent's value for a constraint's field, which is the host name or an attribute, or else None."""
+        """Return this agent's value of the field that a Marathon constraint names, or None if it has no such value.
+
+        The field is either `hostname` or an attribute, such as `rack`.
+        """
         return self.hostname if name in ("hostname", "@hostname") else self.attributes.get(name)
 
 
@@ -71,7 +77,7 @@ class AgentRoster:
 
     registered: Sequence[Agent]
     recovering: Sequence[Agent]
-    """The agents that have not registered again since the last election."""
+    """The agents that have not registered again since the current master became the leader."""
     unreachable: Sequence[Agent]
 
 
@@ -83,12 +89,12 @@ class MasterTask:
     name: str
     state: str
     framework: str
-    """The name of its framework, or else the framework's id."""
+    """The name of the task's framework. If the framework has no name, this is its id."""
     framework_id: str
     agent_id: str
     executor_id: str
     nested_container: str | None
-    """The id of its own container, if its executor runs several."""
+    """The id of the task's container, if that is nested in the executor's container, as in a pod."""
     healthy: bool | None
     started: float | None
     resources: Mapping[str, float]
@@ -130,11 +136,14 @@ class Master:
     def __init__(
         self, connect: Callable[[str], HttpServer], masters: Sequence[str], login_fix: str = _MISSING_PASSWORDS_ADVICE
     ) -> None:
-        """`masters` are the URLs of all possible leaders. `login_fix` is the advice for a refused login."""
+        """`connect` returns a new connection to a URL, and `masters` are the URLs of all masters.
+
+        `login_fix` is the advice to give if a master refuses the credentials.
+        """
         self._login_fix = login_fix
         self._connect = connect
         self._masters = list(masters)
-        """The masters' URLs. The one that answered last comes first."""
+        """The masters' URLs. The most recent leader comes first."""
 
     def find(self, host: Host) -> Agent | None:
         """Return the agent of a host, or None if it is not registered."""
@@ -166,9 +175,10 @@ class Master:
         ]
 
     def fetch_usage(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
-        """Return the measured resource usage by agent id, for the agents that answer the master.
+        """Return the measured resource usage by agent id. With `containers`, include the usage of each container.
 
-        The result is empty if the master cannot collect usage. With `containers`, it includes each container's usage.
+        The master collects the figures from the agents, and leaves out agents that do not answer. The result is empty
+        if the master does not have this feature.
         """
         if not agent_ids:
             return {}
@@ -178,20 +188,24 @@ class Master:
 
         usage_by_agent = {}
         for id, answer in answers.items():
-            # One agent's malformed answer must not hide those of the others.
+            # Skip a malformed answer, so that the answers of the other agents can still be used.
             with suppress(msgspec.ValidationError):
                 usage_by_agent[id] = msgspec.convert(answer, AgentUse)
         return usage_by_agent
 
     def has_logins(self) -> bool:
-        """Check whether the master has the flag `logins`, and so verifies users itself before it forwards to an agent.
+        """Check whether the master was started with the flag `logins`, which gives it a file of user accounts.
 
-        The result is also False if an ACL hides the master's flags.
+        Such a master authenticates users itself before it forwards their requests to an agent. The result is also False
+        if an ACL hides the master's flags.
         """
         return "logins" in (self._get_optional("/flags") or {}).get("flags", {})
 
     def forwards_to_agents(self) -> bool:
-        """Check whether the master can forward requests to agents, which is recognized by its `/page/` routes."""
+        """Check whether the master can forward requests to agents.
+
+        Every master that has the `/page/` routes can forward, so this method tries one of those routes.
+        """
         return self._get_optional("/page/agents/unreachable") is not None
 
     def url_of(self, agent: Agent) -> str:
@@ -246,7 +260,7 @@ class Master:
         self._call_for_agent("DRAIN_AGENT", agent)
 
     def mark_gone(self, host: Host) -> bool:
-        """Declare that the agent of a host never comes back, so that frameworks replace its tasks at once.
+        """Declare that the agent of a host will never come back, so that frameworks replace its tasks at once.
 
         Returns False if the master knows no agent of that host.
         """
@@ -274,7 +288,7 @@ class Master:
         return document if isinstance(document, dict) else {}
 
     def _get_optional(self, path: str) -> Any:
-        """Return the JSON of a route, or None if this master does not have it or does not show it to this user."""
+        """Return the JSON of a route, or None if this master lacks the route or hides it from this user."""
         answer = self._send_to_leader("GET", path)
         return answer.json if answer.status == 200 else None
 
@@ -283,15 +297,16 @@ class Master:
 
         Only the known masters are tried. Redirects are not followed, because they could send the credentials anywhere.
         """
-        # This cheap request moves the leader to the front of the list.
+        # The response does not matter. Sending any request moves the leader to the front of `_masters`, and this
+        # request is cheap.
         self._send_to_leader("GET", "/slaves?slave_id=none")
         return self._connect(self._masters[0])
 
     def _send_to_leader(self, method: str, path: str, body: object = None) -> HttpAnswer:
-        """Send a request to each master in turn, and return the response of the one that leads.
+        """Send a request to each master in turn, and return the leader's response.
 
         While some masters respond but none leads, keep trying for `ELECTION_SECONDS`. A call may thus arrive twice.
-        That does no harm, because each call only declares a desired state.
+        That does no harm, because repeating any of these calls has no further effect.
         """
         deadline = time.monotonic() + ELECTION_SECONDS
         while True:
@@ -331,7 +346,8 @@ def _require_success(answer: HttpAnswer, request: str, fix: str = _MISSING_PASSW
 
 def find_agent_of_host(host: Host, agents: Sequence[Agent]) -> Agent | None:
     """Return the agent that runs on a host, or None."""
-    # A host whose agent got a new id is listed twice for a while, so prefer the connected agent.
+    # After a host's agent has got a new id, the master lists both the old and the new agent for a while. Prefer the
+    # connected agent.
     return max(
         (agent for agent in agents if is_agent_of_host(agent, host)), key=lambda agent: agent.connected, default=None
     )
@@ -366,11 +382,11 @@ def parse_agent(document: Json) -> Agent:
 
 
 def _list_held_resources(document: Json) -> list[Json]:
-    """Return the JSON of an agent's resources that are in use or outlast tasks, for `Agent.held`."""
+    """Return the JSON of an agent's resources that are in use, or that stay taken even without a task."""
     reserved_by_role = document.get("reserved_resources_full") or {}
     reserved = [resource for resources in reserved_by_role.values() for resource in resources]
     lasting = [resource for resource in reserved if _outlasts_tasks(resource)]
-    # A lasting resource that is in use is already in the list above, and must not be counted twice.
+    # Leave out the used resources that are already in `lasting`, so that they are not counted twice.
     used = [resource for resource in document.get("used_resources_full") or () if not _outlasts_tasks(resource)]
     return [{**resource, "role": _static_role(resource)} for resource in (*lasting, *used)]
 
@@ -382,6 +398,7 @@ def _outlasts_tasks(resource: Json) -> bool:
 
 
 def _static_role(resource: Json) -> str:
+    """Return the role of a resource's static reservation, or `*` if it has none."""
     reservations = resource.get("reservations", ())
     return next((reservation["role"] for reservation in reservations if reservation.get("type") == "STATIC"), "*")
 

@@ -1,7 +1,7 @@
 """Predicts on which agents Marathon could place an instance of an app or a pod.
 
-Commands use this before they stop or move instances, and to explain why one does not start. The prediction considers
-only the app's placement constraints and the scalar resources that the Mesos master reports for each agent.
+Commands use the prediction before they stop or move instances, and to explain why an instance does not start. It
+considers only the app's placement constraints, and the scalar resources that the Mesos master reports for each agent.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.shared.marathon_model import Constraint, allows
 
 RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
+"""The word that messages use for each scalar resource."""
 ROUNDING = 0.0005
 """The tolerance for comparing amounts, because Mesos counts resources to three decimal places."""
 
@@ -23,9 +24,10 @@ ROUNDING = 0.0005
 def allowed_agents(
     app: AppState, candidates: Sequence[Agent], placed: Sequence[Agent]
 ) -> tuple[Sequence[Agent], list[str]]:
-    """Return the candidates on which the constraints allow one more instance, and the constraints that excluded any.
+    """Apply the app's constraints to the `candidates` for one more instance.
 
-    `placed` has the agent of each existing instance. The constraints are returned as text, such as `hostname UNIQUE`.
+    Return the agents that remain, and the text of each constraint that has ruled out an agent, such as `hostname
+    UNIQUE`. `placed` has the agent of each existing instance.
     """
     allowed = candidates
     rules: list[str] = []
@@ -48,18 +50,19 @@ def _allows(constraint: Constraint, agent_value: str | None, placed_values: Sequ
         return allows(constraint, agent_value, placed_values)
     except (re.error, ValueError):
         # Apache Marathon accepts Java regular expressions that Python cannot evaluate. Assume that the agent is
-        # allowed, because waiting for a replacement is safer than killing an instance.
+        # allowed. The caller then waits for a replacement to start there, which is safer than killing an instance
+        # without a replacement.
         return True
 
 
 def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
-    """Return those of the host names on which the host name constraints allow a first instance."""
+    """Return the host names that satisfy the app's `hostname` constraints, assuming that it has no instances yet."""
     constraints = list(constraints_on_hostname(definition))
     return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
 
 
 def matches(definition: Spec, agent: Agent) -> bool:
-    """Check whether the constraints allow a first instance on this agent."""
+    """Check whether this agent satisfies all of the app's constraints, assuming that the app has no instances yet."""
     return all(
         _allows(constraint, agent.value_of(constraint.fieldName), [])
         for constraint in requirements.read_constraints(definition)
@@ -75,14 +78,15 @@ def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
 
 
 def list_lacking_resources(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
-    """Return the resources that are needed in a greater amount than is free, by their names in messages."""
+    """Return a word such as "memory" for each resource whose `free` amount is less than what `needs` asks for."""
     return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
 
 
 def is_crowded_out(app: AppState, agents: Sequence[Agent]) -> bool:
-    """Check whether the only obstacle to one more instance is that other tasks use the resources.
+    """Check whether one more instance would fit, if only other tasks did not use the resources.
 
-    That is so if some allowed agents are large enough for the instance, but none of them has enough free resources.
+    This is the case if some allowed agents are large enough for the instance, but none of them has enough free
+    resources.
     """
     needs = requirements.sum_resources_with_volumes(app)
     placed = [agent for instance in app.active for agent in agents if instance.is_on(agent)]

@@ -1,7 +1,8 @@
-"""Reads from the definition of a Marathon app or pod what one instance needs: resources, constraints and images.
+"""Finds out what one instance of a Marathon app or pod needs: resources, constraints and Docker images.
 
-Commands that move instances, such as the drain of a host, use this. The definition is read as plain JSON instead of
-being parsed with mesosctl's model of Marathon, because a drain must also move apps that only Apache Marathon accepts.
+Commands use this when they move instances, for example to drain a host. The definition is read as plain JSON. mesosctl
+has a stricter parser for definitions, but it rejects some apps that Apache Marathon accepts, and a drain must move
+those apps too.
 """
 
 from __future__ import annotations
@@ -23,7 +24,10 @@ class Image:
     name: str
     is_always_pulled: bool = False
     may_have_login: bool = False
-    """Whether its task may supply registry credentials, as a secret or among the files that it fetches."""
+    """Whether the task may have credentials for the image's registry.
+
+    A task can get them from a secret, or from a file that is downloaded into its sandbox.
+    """
 
 
 def sum_resources(app: AppState) -> dict[str, float]:
@@ -42,7 +46,7 @@ def sum_resources_with_volumes(app: AppState) -> dict[str, float]:
 
 
 def why_pinned(app: AppState) -> str:
-    """Return why a replacement cannot start while the old instance is running, or "" if it can."""
+    """Return the reason why an instance must stop before its replacement can start, or "" if both can run at once."""
     if app.is_resident:  # persistent volumes bind each instance to its agent
         return "it has local volumes"
     if is_pod(app.spec):
@@ -55,14 +59,16 @@ def why_pinned(app: AppState) -> str:
 
 
 def read_constraints(definition: Spec) -> list[Constraint]:
-    """Return the placement constraints of an app, a pod or a job's `run` section.
+    """Return the placement constraints of an app, of a pod, or of a job's `run` section.
 
-    Each of the three has its own format. All formats are read, since a definition has at most one of them.
+    Apps, pods and jobs store constraints in different fields and formats. This function need not know which kind it was
+    given. It reads all three fields, and at most one of them is present.
     """
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     pod_rules = placement.get("constraints") or ()
     job_rules = definition.get("placement", {}).get("constraints", ())
     app_rules = definition.get("constraints") or ()
+    # Convert each rule to (field, operator, value). A job's operator `EQ` is the same as an app's `IS`.
     rules = (
         *app_rules,
         *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in pod_rules),

@@ -1,16 +1,18 @@
 """A client of Marathon's `/v2/volumes`, which stops and moves instances so that mesosctl can copy their volumes.
 
-Backups, restores and moves of persistent volumes use it. Words used here:
+Backups, restores and moves of persistent volumes use this client. Only the Marathon that comes with mesosctl has the
+API. An instance of an app or a pod that has persistent volumes is called a *resident*, and is reported as a `Resident`:
 
-    resident       an instance of an app or a pod that has persistent volumes
-    hold           keeps a resident stopped; a hold with a *lease* ends by itself unless it is renewed
     site           the volumes that the instance uses, and the agent that they are on
-    spare          a second set of volumes on another agent, during a move
-    suspended      the app was scaled down, and the instance keeps its volumes without running
-    incarnation    the number of the instance's current or next task; it grows with each restart or crash
+    spare          a second set of volumes on another agent, which exists only during a move
+    suspended      whether the app was scaled down, so that the instance keeps its volumes without running
+    incarnation    a counter that grows each time the instance's task is restarted or crashes
 
-To move an instance, a caller asks for a spare (`move`), holds the instance, copies the data, and calls `switch` and
-then `finish`. The server's side is in `runtime/marathon/core/residents.py`.
+A *hold* keeps a resident stopped. A hold can have a *lease*, which is a time after which the hold ends by itself unless
+the client renews it.
+
+To move an instance, a caller calls `move`, which creates the spare volumes. It then holds the instance, copies the
+data, and calls `switch` and finally `finish`.
 """
 
 from __future__ import annotations
@@ -41,7 +43,7 @@ from mesosctl.transport import TransportError
 Answer = TypeVar("Answer")
 
 LEASE_SECONDS = 60.0
-"""The length of a hold's lease, and so the longest time that a hold outlives a client that was killed."""
+"""The length of a hold's lease. If the client is killed, its hold ends after at most this time."""
 UNCHECKED_SECONDS = 5.0
 """How long a task without health checks must keep running to count as healthy."""
 POLL_SECONDS = 0.25
@@ -49,7 +51,7 @@ _RENEWALS_PER_LEASE = 6
 
 
 class ResidentsUnsupported(MarathonError):
-    """This Marathon cannot hold or move an instance, because it is Apache's or from mesosctl before release 0.4."""
+    """This Marathon cannot hold or move an instance, because it is Apache Marathon or is older than mesosctl 0.4."""
 
 
 class ResidentTimeout(MesosctlError):
@@ -61,10 +63,10 @@ class ResidentCrashing(MesosctlError):
 
 
 class Residents:
-    """Lists, holds and moves resident instances, which are identified by their ids. Its methods raise MesosctlError.
+    """Lists, holds and moves resident instances. Its methods raise MesosctlError.
 
-    `timeout` limits each wait for an instance. `patience` is how long a request is retried while no Marathon leads.
-    Both are in seconds.
+    An `instance` argument is the id of an instance. `timeout` is the number of seconds after which a wait for an
+    instance fails. `patience` is the number of seconds for which a request is retried while no Marathon leads.
     """
 
     def __init__(self, marathon: MarathonClient, timeout: float = 600.0, *, patience: float = 60.0) -> None:
@@ -91,7 +93,10 @@ class Residents:
         return self._fetch_list().starts_over
 
     def list_lost(self) -> Sequence[LostVolume]:
-        """Return the apps whose volumes were given up. Releases before 0.7 and Apache's Marathon record none."""
+        """Return the records of volumes that were given up as lost.
+
+        The result is empty if the server is Apache Marathon, or is older than mesosctl 0.7.
+        """
         try:
             return decode_answer(self._marathon.request("GET", LOST_PATH), LostVolumeList, self._marathon.url).losses
         except NotFound:
@@ -111,31 +116,41 @@ class Residents:
         """Add an instance that is suspended and held, and return it.
 
         The instance gets volumes, which the app uses when it is next scaled up. The volumes are on the agent with the
-        host name `host`, or on any agent if `host` is empty. `seconds` is the lease of the hold.
+        host name `host`, or on any agent if `host` is empty. `reason` says why the instance is held, and `seconds` is
+        the length of the lease.
         """
         call = {"app": app, "reason": reason, "seconds": seconds} | ({"host": host} if host else {})
         document = self._marathon.request("POST", PATH, call)
         return decode_answer(document, Resident, self._marathon.url)
 
     def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
-        """Keep the instance stopped until `release`, or for `seconds`. An instance without volumes gets them now."""
+        """Keep the instance stopped until `release` is called, or until a lease of `seconds` expires.
+
+        If the instance has no volumes yet, Marathon creates them now.
+        """
         self._post_step(instance, "hold", {"reason": reason, "seconds": seconds})
 
     def release(self, instance: str, reason: str = "") -> None:
-        """Let the instance run again, unless it is suspended. If `reason` is given, a hold for another reason stays."""
+        """End the hold, so that the instance runs again unless it is suspended.
+
+        If `reason` is given, the hold is ended only if it was made with that reason.
+        """
         with suppress(NotFound):
             self._post_step(instance, "release", {"reason": reason})
 
     def rename(self, instance: str, hostname: str) -> None:
-        """Set the host name that a held instance's container keeps on every agent."""
+        """Set the host name of a held instance's container. The container keeps this name even if it moves."""
         self._post_step(instance, "rename", {"hostname": hostname})
 
     def start_over(self, instance: str, host: str, reason: str) -> None:
-        """Give up the volumes on the agent with this hostname, and hold the instance on new ones until `release`."""
+        """Give up the instance's volumes on the agent `host`, and give it new volumes. It is held until `release`."""
         self._post_step(instance, "start-over", {"host": host, "reason": reason})
 
     def note_filled(self, instance: str) -> None:
-        """Tell Marathon that the instance's volumes have been filled from a backup. Releases before 0.7 ignore this."""
+        """Tell Marathon that the instance's volumes have been filled from a backup.
+
+        A Marathon from before mesosctl 0.7 does not have this call, and nothing happens.
+        """
         with suppress(NotFound):
             self._post_step(instance, "filled", {})
 
@@ -143,11 +158,12 @@ class Residents:
     def keep_stopped(self, instance: str, reason: str) -> Iterator[Resident]:
         """Keep the instance stopped during a `with` block.
 
-        Raises at the end of the block if a task has started in spite of the hold.
+        Raises MarathonError at the end of the block if a task has started in spite of the hold.
         """
         with self.hold_with_lease(instance, reason) as resident:
             yield resident
-            # Marathon refuses this last renewal if the incarnation has changed, which means that a task has started.
+            # A renewal includes the instance's incarnation. Marathon refuses it if the incarnation has changed, which
+            # means that a task has started.
             self._post_step(instance, "hold", _make_renewal(resident, reason))
 
     @contextmanager
@@ -158,7 +174,7 @@ class Residents:
         ends with `switch`, which makes that check itself.
         """
         try:
-            # The hold is requested before each poll, which also renews its lease while the task stops.
+            # Request the hold again before each poll, so that its lease does not expire while the task is stopping.
             resident = self.wait(
                 instance, _is_stopped, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
             )
@@ -197,20 +213,24 @@ class Residents:
     # Moves.
 
     def move(self, instance: str, host: str = "") -> None:
-        """Ask for spare volumes on the agent with the host name `host`, or on any other agent if that is empty."""
+        """Start a move: ask for spare volumes on the agent `host`, or on any other agent if `host` is empty."""
         self._post_step(instance, "move", {"host": host})
 
     def switch(self, stopped: Resident) -> None:
-        """Start the instance on its spare volumes. `stopped` is the instance as it was when the data was copied."""
+        """Start the instance on its spare volumes.
+
+        `stopped` is the state of the instance when its data were copied. Marathon refuses if a task has started since
+        then, because the copy may be outdated.
+        """
         assert stopped.spare
         self._post_step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
 
     def finish(self, instance: str) -> None:
-        """Finish a move by releasing the volumes that the instance has left."""
+        """Finish a move by releasing the instance's old volumes."""
         self._post_step(instance, "finish", {})
 
     def cancel(self, instance: str) -> None:
-        """Cancel a move and stay on the old volumes. Marathon refuses once a process may have started on the copy."""
+        """Cancel a move, and keep the old volumes. Marathon refuses if a process may already have used the copy."""
         self._post_step(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
@@ -224,10 +244,12 @@ class Residents:
     # Waiting.
 
     def wait_ready(self, instance: str, *, with_readiness_checks: bool = False) -> Resident:
-        """Wait until the instance is healthy, is suspended, or has failed to launch on copied volumes, and return it.
+        """Wait until the instance is healthy, and return it.
 
-        Raises ResidentCrashing once it has crashed `CRASHES_UNTIL_FAILURE` times, the number that also fails a
-        deployment. Crashes before this wait do not count, because the app may have been repaired since.
+        The wait also ends if the instance is suspended, or has failed to launch on its copied volumes.
+
+        Raises ResidentCrashing once the instance has crashed `CRASHES_UNTIL_FAILURE` times. Crashes from before this
+        wait do not count, because the app may have been repaired since.
         """
         first_incarnation = self.get(instance).incarnation
         ready_since: dict[int, float] = {}  # when each incarnation was first seen to be ready
@@ -248,9 +270,9 @@ class Residents:
     def wait(
         self, instance: str, condition: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
     ) -> Resident:
-        """Poll the instance until `condition` is true for it, and return it. Raises ResidentTimeout.
+        """Poll the instance until `condition` is true for it, and return the instance. Raises ResidentTimeout.
 
-        `state` describes the awaited state for the error message. `renew` is called before each poll.
+        `state` is a word for the condition in the error message, such as "stopped". `renew` is called before each poll.
         """
         app = ""
 
@@ -275,30 +297,31 @@ class Residents:
         return resident
 
     def _post_step(self, instance: str, name: str, call: dict[str, Any]) -> None:
-        """Ask Marathon for one step on an instance, such as `hold` or `switch`."""
+        """Send one action for an instance to Marathon. `name` is the action, such as `hold`, and `call` is the body."""
         try:
             self._retry_during_election(lambda: self._marathon.request("POST", _step_path(instance, name), call))
-        except Exists as conflict:  # the client's error for status 409
+        # The client raises `Exists` for any status 409. Here it means a conflict with the instance's current state.
+        except Exists as conflict:
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
 
     def _retry_during_election(self, request: Callable[[], Answer]) -> Answer:
         """Call `request`, and retry it while no Marathon responds or leads.
 
-        Every step can be repeated safely, so it does not matter whether an earlier attempt has arrived.
+        Every action can be repeated safely, so it does not matter whether an earlier attempt has reached Marathon.
         """
         return retry(request, on=(TransportError, Unavailable), timeout=self._patience, interval=POLL_SECONDS)
 
 
 def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -> list[Resident]:
-    """Return the instances whose only valid volumes are on the agent that has these hostnames."""
+    """Return the instances whose only up-to-date volumes are on one agent. `hostnames` are that agent's names."""
     on_host = [resident for resident in residents if resident.site and resident.site.host in hostnames]
     return [resident for resident in on_host if not _can_return(resident)]
 
 
 def _can_return(resident: Resident) -> bool:
-    """Check whether the instance can still return to its original volumes.
+    """Check whether an instance that is being moved can still return to its original volumes.
 
-    That is so if it has switched to a copy but has never run there, because the original is then still up to date.
+    It can if it has switched to the copy but has never run there. The original volumes are then still up to date.
     """
     return resident.awaits_first_start and resident.stopped
 

@@ -1,8 +1,10 @@
 """Reads log files from the sandboxes of Marathon's instances, directly from the Mesos agents.
 
 A *sandbox* is a task's working directory on its agent. The master knows the agent's address, and the agent's `/state`
-has the path of the sandbox. Files are read with the operator API's READ_FILE call, which counts bytes. The older
-`/files/read` is not used because it returns text, in which invalid bytes would shift the offset.
+has the path of the sandbox.
+
+Files are read with the operator API's READ_FILE call, which returns the exact bytes. The older `/files/read` returns
+text instead. If a file is not valid UTF-8, the length of that text does not tell how far the file was read.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ Connect = Callable[[str], HttpServer]
 
 AGENT_PORT = 5051
 CHUNK = 65536
-"""Bytes requested at a time. Answers may be shorter."""
+"""The number of bytes that are requested at a time. An agent may return fewer."""
 
 
 class SandboxError(MesosctlError):
@@ -32,10 +34,13 @@ class SandboxError(MesosctlError):
 
 
 class Agents:
-    """Finds the agents on which instances run, and keeps one connection to each."""
+    """Finds the agents on which instances run, and keeps one connection to each agent."""
 
     def __init__(self, connect: Connect, masters: Sequence[str], *, agent_port: int = AGENT_PORT) -> None:
-        """`masters` are the URLs of all possible leaders. `agent_port` is assumed if none of them knows an agent."""
+        """`masters` are the URLs of all masters.
+
+        If no master reports an agent's address, the agent is assumed to listen on `agent_port` of the instance's host.
+        """
         self._connect = connect
         self._masters = masters
         self._agent_port = agent_port
@@ -81,7 +86,10 @@ def _parse_agent_entries(answer: HttpAnswer) -> Iterator[Json]:
 
 
 class Tail:
-    """Reads the end of a file in an instance's sandbox, and then the lines that are appended to it, like `tail -f`."""
+    """Reads a file in an instance's sandbox like `tail -f`.
+
+    Call `last` for the lines at the end of the file, then `more` repeatedly for new lines, and finally `end`.
+    """
 
     def __init__(self, server: HttpServer, instance: Instance, name: str) -> None:
         """`name` is the file's path in the sandbox."""
@@ -125,7 +133,7 @@ class Tail:
             lines += self._split_lines(data)
 
     def end(self) -> list[str]:
-        """Return the incomplete last line in a list, which is empty if there is no such line."""
+        """Finish reading. Return a list with the file's last line if that line has no newline, and otherwise []."""
         rest = self._partial_line + self._decoder.decode(b"", final=True)
         self._partial_line = ""
         return [rest] if rest else []
@@ -167,7 +175,9 @@ class Tail:
         raise SandboxError(f"has no sandbox for {self.instance.task}; it may have been deleted", where=self._server.url)
 
     def _parse_response(self, answer: HttpAnswer) -> Json:
-        """Return the JSON object in an agent's response. Raises SandboxError if it is a refusal or anything else."""
+        """Return the JSON object in an agent's response. Raises SandboxError for an error status or any other
+        content.
+        """
         if answer.status in (401, 403):
             raise SandboxError(
                 f"does not show its files (status {answer.status})",
@@ -189,7 +199,8 @@ class Tail:
 def _find_task_directory(executor: Json, task: str) -> str | None:
     """Return a task's sandbox if this executor runs the task, or else None.
 
-    An executor with several tasks has a subdirectory for each.
+    An executor for a single task has the same id and the same directory as that task. An executor for several tasks has
+    a subdirectory for each task.
     """
     directory = str(executor.get("directory") or "")
     if executor.get("id") == task:

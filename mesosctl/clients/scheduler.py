@@ -1,7 +1,9 @@
-"""A minimal Mesos scheduler, with which mesosctl's health checks launch short test tasks ("probes") on agents.
+"""A minimal Mesos scheduler. mesosctl's checks use it to launch short test tasks ("probes") on agents.
 
-The scheduler's framework lives only as long as its connection, so the master kills the tasks even if mesosctl crashes.
-The scheduler speaks the v1 scheduler API in JSON (docs/scheduler-http-api.md of Apache Mesos).
+The scheduler registers its framework without a failover timeout. So when the connection closes, the master removes the
+framework and kills its tasks, even if mesosctl has crashed.
+
+The scheduler uses Mesos' v1 scheduler API with JSON (docs/scheduler-http-api.md of Apache Mesos).
 """
 
 from __future__ import annotations
@@ -26,10 +28,10 @@ _NOT_LEADING = (307, 503)
 
 
 class TransientFramework:
-    """A context manager that subscribes a framework with the FrameworkInfo `info`, and removes it at the end.
+    """A context manager that subscribes a framework for the duration of a `with` block.
 
-    `connect` returns a new connection to a URL. Entering raises MesosctlError if none of the `masters` accepts the
-    framework.
+    `info` is the JSON of the FrameworkInfo. `connect` returns a new connection to a URL. Entering the block raises
+    MesosctlError if none of the `masters` accepts the framework.
     """
 
     def __init__(self, connect: Callable[[str], HttpServer], masters: Sequence[str], info: Json) -> None:
@@ -78,7 +80,7 @@ class TransientFramework:
     def call(self, kind: str, **fields: Any) -> None:
         """Send a call of the type `kind` with these fields. Raises MesosctlError if it fails.
 
-        Several threads may do this at once.
+        Several threads may call this method at once, because each call has its own connection.
         """
         body: Json = {"framework_id": self._id, "type": kind}
         if fields:
@@ -92,7 +94,9 @@ class TransientFramework:
             raise MesosctlError(f"the master refuses {kind}: {answer.body.decode(errors='replace').strip()}")
 
     def _subscribe(self) -> http.client.HTTPResponse:
-        """Send SUBSCRIBE to each master until the leader accepts it, and return the response: the stream of events."""
+        """Send SUBSCRIBE to each master until the leader accepts it. Return the response, whose body streams the
+        events.
+        """
         failure = MesosctlError("no master leads")
         for url in self._masters:
             self._stream = self._connect(url)
@@ -113,9 +117,10 @@ class TransientFramework:
         raise failure
 
     def _read_events(self, answer: http.client.HTTPResponse) -> None:
-        """Queue the events of the response until it ends, and then queue an error. This runs in its own thread.
+        """Queue each event of the response, and then an error event when the response ends. This runs in its own
+        thread.
 
-        Each record consists of its length, a line break, and the event's JSON.
+        In the response, each event consists of its length, a line break, and its JSON.
         """
         with suppress(OSError, ValueError, http.client.HTTPException), answer:
             while length := answer.readline().strip():

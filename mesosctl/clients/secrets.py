@@ -1,4 +1,4 @@
-"""A client of the secrets API of mesosctl's own Marathon. Apache Marathon has no such API.
+"""A client of Marathon's secrets API. Only the Marathon that comes with mesosctl has this API.
 
 A *secret* is a named value, such as a password, that Marathon stores and passes to the apps that refer to it.
 """
@@ -34,16 +34,19 @@ class SecretClient:
         return {secret.name: secret for secret in self._decode(answer, SecretList).secrets}
 
     def set(self, name: str, value: bytes, *, force: bool = False) -> SecretStatus:
+        """Create a secret or replace its value. `force` is needed to replace a value that Marathon cannot decrypt."""
         return self._put(name, SecretUpdate(base64=value), force=force)
 
     def roll_back(self, secret: SecretStatus) -> SecretStatus:
         """Restore the secret's previous value. Repeating the call is harmless.
 
-        If the secret has been set again since `secret` was read, this raises Exists, the client's error for a conflict.
+        If somebody has set the secret since `secret` was fetched, Marathon responds with 409, which is raised as
+        `Exists`.
         """
         return self._put(secret.name, SecretUpdate(rollback=secret.changed_at), force=False)
 
     def remove(self, name: str, *, force: bool = False) -> None:
+        """Remove a secret. `force` is needed if the secret is in use."""
         self._marathon.request("DELETE", f"{PATH}/{quote(name)}", query={"force": str(force).lower()})
 
     def _put(self, name: str, update: SecretUpdate, *, force: bool) -> SecretStatus:

@@ -1,9 +1,8 @@
 """Lets mesosctl's commands treat Marathon's apps and pods alike.
 
-A *spec* is the JSON definition of an app or a pod. The two kinds keep the same information in different fields, and
-Marathon has separate API calls for them. The first functions here read and change definitions. The later ones, which
-take a `MarathonClient`, choose the right call. mesosctl keeps some state of its own in the labels of a definition
-(`OWN_LABELS`).
+A `Spec` is the JSON definition of an app or a pod. Apps and pods keep the same information in different fields, and
+Marathon has separate API calls for them. The first half of this module reads and changes definitions of either kind.
+The functions in the second half take a `MarathonClient`, and make the right call for the kind.
 """
 
 from __future__ import annotations
@@ -30,10 +29,11 @@ RESTARTED = "MESOSCTL_RESTARTED_AT"
 Marathon has no call that restarts a pod, but it replaces the instances when a label changes.
 """
 OWN_LABELS = (RESTARTED, SUSPENDED, KEPT_VOLUMES)
-"""The labels that mesosctl sets itself.
+"""The labels in which mesosctl keeps state of its own.
 
-They record a pod's restart, an app that a rollback or a restore has scaled to zero, and the added or enlarged volumes
-that a rollback has kept.
+- `RESTARTED` has the time of a pod's last restart.
+- `SUSPENDED` marks an app that a rollback or a restore has scaled to zero.
+- `KEPT_VOLUMES` records volumes that a failed release had added or enlarged, and that its rollback has kept.
 """
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
 """Matches one term of a label selector: `NAME`, `NAME==VALUE`, `NAME!=VALUE`, `NAME in (A,B)` or `NAME notin (A,B)`.
@@ -55,6 +55,7 @@ def has_volumes(spec: Spec) -> bool:
 
 
 def instances_of(spec: Spec, default: int = 1) -> int:
+    """Return the number of instances that a definition asks for, or `default` if it does not say."""
     count = stated_instances(spec)
     return count if isinstance(count, int) else default
 
@@ -66,7 +67,7 @@ def with_instances(spec: Spec, count: int) -> Spec:
 
 
 def definition_of(spec: Spec) -> Spec:
-    """Return the definition without the fields that Marathon adds when it reports one, such as its tasks."""
+    """Return the definition without the status fields that Marathon adds in its responses, such as `tasks`."""
     return {name: value for name, value in spec.items() if name not in ADDED_FIELDS or name == "id"}
 
 
@@ -91,7 +92,7 @@ def without_labels(spec: Spec, *names: str) -> Spec:
 def suspend_for_rollback(spec: Spec) -> Spec:
     """Return the definition scaled to zero, with a label that marks it as suspended by a rollback.
 
-    The label makes the next deployment start the app again (see `build_replacement`).
+    When the user next deploys the app, `build_replacement` sees the label and starts the app again.
     """
     return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
 
@@ -101,13 +102,14 @@ def is_suspended_by_rollback(spec: Spec) -> bool:
 
 
 def build_replacement(present: Spec, spec: Spec) -> Spec:
-    """Return `spec` completed with what it inherits from the `present` definition that it replaces.
+    """Return the definition to send to Marathon when the user's new `spec` replaces the `present` definition.
 
-    `spec` inherits the number of instances unless it states one, and the role that newer Marathons assign. It also
-    inherits mesosctl's own labels, because removing a label would restart the app.
+    The result inherits some values from `present`. It inherits the number of instances, unless `spec` states a number.
+    It inherits the `role`, which newer Marathons assign by themselves. It also inherits `OWN_LABELS`, because removing
+    a label would restart the app.
 
-    If a rollback has suspended the present definition, the replacement resumes the app instead. It then inherits no
-    labels, and has one instance by default.
+    If a rollback has suspended the present definition, the replacement resumes the app. The result then inherits no
+    labels, and has one instance unless `spec` states a number.
     """
     spec = without_labels(definition_of(spec), *OWN_LABELS)
     resumes = is_suspended_by_rollback(present)
@@ -121,17 +123,21 @@ def build_replacement(present: Spec, spec: Spec) -> Spec:
 
 
 def list_group_members(group: Spec) -> list[Definition]:
-    """Return the definitions of a group, given as Marathon reports it, and of all apps, pods and groups in it."""
+    """Return the definition of a group, and the definitions of all apps, pods and groups in it.
+
+    `group` is the JSON that Marathon reports for the group.
+    """
     from mesosctl.definitions.files import Definition, assign_id
 
-    # `assign_id` makes the ids of the members absolute. The empty `groups` marks the document as a group.
+    # `Definition` takes the name of the JSON's source, and recognizes a group by its field `groups`. `assign_id` makes
+    # the ids of the members absolute.
     return assign_id(Definition("Marathon", {"groups": [], **group}), None).members
 
 
 def has_labels(labels: Mapping[str, str], selector: str) -> bool:
-    """Check whether labels match a selector such as `tier==web,env in (a,b)`, which must be valid.
+    """Check whether labels match a selector such as `tier==web,env in (a,b)`. The selector is not validated.
 
-    This is needed because Marathon can select apps by their labels, but not pods.
+    Marathon can filter apps with such a selector, but it cannot filter pods. So pods are filtered with this function.
     """
 
     def unescape(text: str) -> str:
@@ -153,7 +159,7 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
 
 
 def fetch_app_or_pod(marathon: MarathonClient, id: str) -> AppOrPod:
-    """Return the app or else the pod with this id, with its state. Raises NotFound."""
+    """Return the app with this id, or the pod if there is no such app. Raises NotFound if neither exists."""
     try:
         return marathon.app(id)
     except NotFound as no_app:
@@ -169,7 +175,11 @@ def fetch_definition(marathon: MarathonClient, id: str) -> Spec:
 
 
 def state_of(marathon: MarathonClient, spec: AppOrPod, queue: Sequence[QueueAnswer] = ()) -> AppState:
-    """Return the state of an app or a pod. For a pod, this asks Marathon for the deployments."""
+    """Return the state of an app or a pod.
+
+    `queue` is Marathon's launch queue. Marathon's report on a pod does not list its deployments, so they are fetched
+    separately.
+    """
     return build_states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 
 
@@ -195,8 +205,8 @@ def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, w
 def make_scaling_fields(spec: Spec, count: int) -> Spec:
     """Return the fields to pass to `update` in order to set the number of instances."""
     fields = with_instances(definition_of(spec) if is_pod(spec) else {}, count)
-    # Changing a label restarts the instances. So remove the label of a suspended app only when scaling from or to zero,
-    # where no instance would be restarted.
+    # Remove the SUSPENDED label only when scaling from or to zero. In any other case, changing a label would restart
+    # the running instances.
     if SUSPENDED in labels_of(spec) and 0 in (count, instances_of(spec)):
         fields["labels"] = without_labels(spec, SUSPENDED)["labels"]
     return fields
@@ -220,7 +230,8 @@ def destroy(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
 
 def kill(marathon: MarathonClient, id: str, instance: Instance) -> None:
     """Kill an instance. Marathon replaces it, and its volumes stay."""
-    if instance.containers:  # only a pod's instance has these
+    # Only an instance of a pod has `containers`. Its `task` is then the id of the instance.
+    if instance.containers:
         marathon.kill_pod_instance(id, instance.task)
     else:
         marathon.kill([instance.task])

@@ -1,10 +1,11 @@
-"""Builds one view of the state of a Marathon app or pod (`AppState`) from Marathon's responses.
+"""Converts Marathon's responses about an app or a pod into one common form, `AppState`.
 
-Commands use it to show, wait for and move instances without regard to whether they belong to an app or a pod. It covers
-the instances and their addresses, why some are waiting to be launched, and the last failure.
+With an `AppState`, commands can show, wait for and move instances without knowing whether they belong to an app or a
+pod. It has the instances and their addresses, the reasons why instances are waiting to be launched, and the last
+failure.
 
-mesosctl's own Marathon sends a `diagnosis` with the app's status and the cause of that status. For other Marathons,
-this module derives both.
+The Marathon that comes with mesosctl also sends a `diagnosis`, which has the app's status and the cause of that status.
+Apache Marathon sends no diagnosis, so this module then derives the status and the cause from the other fields.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.master import Agent
 
 _ENDING_STATES = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
-"""States of tasks, and of a pod's instances, that no longer serve."""
+"""A task or a pod's instance in one of these states no longer serves requests."""
 DECLINE_REASON_TEXTS = {
     "UnfulfilledRole": "the offers are for other roles",
     "UnfulfilledConstraint": "the constraints are not met",
@@ -55,9 +56,10 @@ DECLINE_REASON_TEXTS = {
 
 @frozen()
 class Reason:
-    """One reason why Marathon declined offers. Of the `processed` offers, `declined` were declined for this reason."""
+    """One reason why Marathon declined offers. `declined` of the `processed` offers were declined for this reason."""
 
     words: str
+    """The reason as text for the user, such as "not enough memory"."""
     declined: int
     processed: int
 
@@ -67,7 +69,7 @@ class Reason:
 
 @frozen()
 class Waiting:
-    """The instances of an app or a pod that wait to be launched. `str()` explains why."""
+    """The instances of an app or a pod that are waiting to be launched. `str()` returns the reason for the wait."""
 
     count: int
     delay: float
@@ -101,7 +103,10 @@ class Instance:
     agent: str = ""
     """The agent's id."""
     healthy: bool | None = None
-    """The result of its health checks. It is None without checks, before their first result, and while unreachable."""
+    """The result of the instance's health checks.
+
+    It is None if the app has no health checks, if they have no result yet, or if the instance is unreachable.
+    """
     outdated: bool = False
     """Whether the instance runs an older configuration than the app's current one."""
     since: str = ""
@@ -110,9 +115,9 @@ class Instance:
     containers: tuple[str, ...] = ()
     """For a pod, the ids of its containers' tasks. `task` is then the id of the instance."""
     ready: bool = False
-    """Whether it runs, and passes its health and readiness checks, as far as Marathon last heard."""
+    """Whether the instance runs, and has passed its latest health and readiness checks."""
     ending: bool = False
-    """Whether it is being killed, is lost, or is suspended."""
+    """Whether the instance is being killed, is lost, or will not be started because the app was scaled down."""
 
     def is_on(self, agent: Agent) -> bool:
         # Older Marathons report only the host of a pod's instance, not the agent's id.
@@ -124,7 +129,7 @@ class Instance:
 
     @property
     def young(self) -> bool:
-        """Whether the agent may not know the task yet."""
+        """Whether the task is still staging, so that its agent may not know it yet."""
         return self.state == "TASK_STAGING"
 
     @property
@@ -173,7 +178,7 @@ class TaskFailure:
 
 @frozen()
 class CrashLoop:
-    """The repeated crashes of instances that have not recovered, as Marathon's diagnosis reports them."""
+    """A series of crashes that has not ended yet, as reported in Marathon's diagnosis."""
 
     in_a_row: int
     """The most consecutive crashes of any one instance."""
@@ -186,7 +191,7 @@ class AppState:
 
     id: str
     spec: Spec = field(compare=False, repr=False)
-    """Its definition. For an app, this includes the state fields that Marathon adds."""
+    """The definition. For an app, this includes the status fields that Marathon adds, such as `tasks`."""
     wanted: int
     """The number of instances that its definition asks for."""
     instances: tuple[Instance, ...]
@@ -197,10 +202,11 @@ class AppState:
     """Whether the app has health checks."""
     version: str
     deployments: tuple[str, ...]
+    """The ids of the deployments that affect the app."""
     actions: tuple[str, ...]
-    """What each deployment is doing to it, such as `ScaleApplication`.
+    """What each deployment is doing to the app, such as `ScaleApplication`.
 
-    It is `Wait` if the deployment's current step is about other apps.
+    The action is `Wait` if the deployment's current step is about other apps.
     """
     waiting: Waiting | None
     failure: TaskFailure | None
@@ -226,7 +232,7 @@ class AppState:
 
     @property
     def active(self) -> list[Instance]:
-        """The placed instances that are not ending."""
+        """The instances in `placed`, without those that are `ending`."""
         return [instance for instance in self.placed if not instance.ending]
 
     def on(self, agent: Agent) -> list[Instance]:
@@ -239,22 +245,22 @@ class AppState:
 
     @property
     def ready_count(self) -> int:
-        """How many instances are ready, of any configuration."""
+        """How many instances are ready, including instances with an outdated configuration."""
         return sum(instance.ready for instance in self.placed)
 
     @property
     def is_scaling(self) -> bool:
-        """Whether a deployment changes its number of instances, and nothing else."""
+        """Whether the app is being deployed, and the deployments change only its number of instances."""
         return bool(self.actions) and all(action.startswith("Scale") for action in self.actions)
 
     @property
     def waits_for(self) -> str:
-        """What its deployment is waiting for according to Marathon, as a value of `WaitsFor`, or ""."""
+        """What the app's deployment is waiting for, as a value of the enum `WaitsFor`, or ""."""
         return self.diagnosis.deploying.waits_for if self.diagnosis and self.diagnosis.deploying else ""
 
     @property
     def progress(self) -> str:
-        """What its deployment is waiting for, in words for the user, or ""."""
+        """What the app's deployment is waiting for, as a text for the user, or ""."""
         return self.diagnosis.deploying.reason if self.diagnosis and self.diagnosis.deploying else ""
 
     @property
@@ -262,11 +268,11 @@ class AppState:
         return self.diagnosis.urls if self.diagnosis else ()
 
     def required_urls(self, state: UrlState) -> list[AppUrl]:
-        """Return the URLs that are in this state, among those that the app's labels require to be served."""
+        """Return the app's required URLs that are in this state. A URL is required if the app's labels ask for it."""
         return [url for url in self.urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
-        """Return the instance on the host `name`, or else the one whose task id contains `name`.
+        """Return the instance that `name` identifies. It is either a host name or, failing that, a part of a task id.
 
         Raises UsageError unless exactly one instance matches.
         """
@@ -355,7 +361,8 @@ def build_states(
 ) -> dict[str, AppState]:
     """Return the state of each of these apps and pods, by id.
 
-    Without `deployments`, no state has `actions`, and no pod counts as deploying.
+    `queue` is Marathon's launch queue, and `deployments` are its running deployments. If `deployments` is omitted, each
+    state's `actions` is empty, and so is `deployments` in the state of a pod.
     """
     queued = {item.id: _read_queue_item(item) for item in queue}
     actions = _collect_current_actions(deployments)
@@ -388,17 +395,18 @@ def _collect_current_actions(deployments: Iterable[DeploymentAnswer]) -> dict[st
 def _build_app_state(
     reported: AppOrPod, app: AppAnswer, queued: Waiting | None, actions: Mapping[str, str]
 ) -> AppState:
-    """Return the state of an app. `actions` has what each deployment is doing to it, by deployment id."""
+    """Return the state of an app. `actions` maps the id of each deployment to what it is doing to the app."""
     unready = {result.task_id for result in app.readiness_check_results if not result.ready}
     tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
     reserved = [_build_app_instance(task, app, unready) for task in app.tasks if _is_only_reserved(task)]
-    # If the app already has all its tasks, none of the instances that only have volumes will start.
+    # If the app already runs as many tasks as it wants, the instances without a task will not be started.
     if len(tasks) >= app.instances:
         reserved = [replace(instance, ending=True) for instance in reserved]
 
     crash_loop = _read_crash_loop(app.diagnosis)
     failure = _read_task_failure(app.last_task_failure) if app.last_task_failure else None
-    # Marathon does not record a task that exits with 0 as `lastTaskFailure`, so the crash loop may know a newer one.
+    # Marathon's `lastTaskFailure` ignores tasks that exit with 0, but the diagnosis counts them as crashes. So the
+    # crash loop may have a more recent failure.
     if crash_loop:
         last_crash = crash_loop.last
         if not failure or (failure.task != last_crash.task and failure.at < last_crash.at):
@@ -425,12 +433,12 @@ def _build_app_state(
 def _build_pod_state(
     reported: AppOrPod, pod: PodAnswer, queued: Waiting | None, actions: Mapping[str, str]
 ) -> AppState:
-    """Return the state of a pod. `actions` has what each deployment is doing to it, by deployment id."""
+    """Return the state of a pod. `actions` maps the id of each deployment to what it is doing to the pod."""
     spec = reported.spec
     checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
 
-    # A pod gets a new version even when it is only scaled, so an instance with an old version need not be outdated.
-    # Take the number of outdated instances from the diagnosis, and assume that they are the oldest.
+    # A pod gets a new version even when it is only scaled, so an instance with an old version need not be outdated. The
+    # diagnosis only says how many instances are outdated. Assume that these are the oldest instances.
     launched = [instance for instance in pod.instances if instance.containers]
     launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
     reserved = [instance for instance in pod.instances if instance.agent_hostname and not instance.containers]
@@ -462,8 +470,8 @@ def _build_pod_state(
 def _mark_if_host_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
     """Return the instance, marked as unreachable if its agent has not come back since a failover of the Mesos master.
 
-    For such an instance, Marathon keeps reporting the last known state, so that load balancers keep it. Users must not
-    mistake that for the current state.
+    Marathon keeps reporting the last known state of such an instance, so that load balancers keep sending requests to
+    it. But users must not mistake that state for the current state.
     """
     if diagnosis and instance.host in diagnosis.absent_hosts:
         return replace(instance, state="TASK_UNREACHABLE", healthy=None)
@@ -471,7 +479,7 @@ def _mark_if_host_absent(instance: Instance, diagnosis: Diagnosis | None) -> Ins
 
 
 def _is_only_reserved(task: AppTask) -> bool:
-    """Check whether an entry in an app's task list is only an instance's volumes, without a task."""
+    """Check whether an entry in an app's task list stands for an instance that has volumes, but no task."""
     return bool(task.local_volumes) and not task.staged_at and not task.started_at
 
 
@@ -499,11 +507,16 @@ def _build_app_instance(task: AppTask, app: AppAnswer, unready: Collection[str])
 
 
 def _build_pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
-    """Convert an instance of a pod. Its state is TASK_RUNNING only if all its unfinished containers are running."""
-    # A container that has finished, such as one that prepares files, does not end its pod.
+    """Convert an instance of a pod. Its state is TASK_RUNNING only if all its unfinished containers are running.
+
+    `checked` says whether the pod has health checks.
+    """
+    # Ignore the containers that have finished, such as a container that only prepares files. The pod keeps running
+    # without them.
     unfinished_states = {container.status for container in instance.containers} - {"TASK_FINISHED"}
     task_states = unfinished_states or {"TASK_FINISHED"}
-    # Any other state wins over TASK_RUNNING. Among several, `min` only makes the choice repeatable.
+    # Any other state takes precedence over TASK_RUNNING. If there are several other states, any of them will do, and
+    # `min` only makes the choice repeatable.
     state = min(task_states - {"TASK_RUNNING"}, default="TASK_RUNNING")
     endpoints = (endpoint for container in instance.containers for endpoint in container.endpoints)
 
@@ -524,7 +537,10 @@ def _build_pod_instance(instance: PodInstanceState, *, checked: bool, outdated: 
 
 
 def _judge_pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
-    """Return False if a container is unhealthy, True if the pod has health checks and is stable, and else None."""
+    """Return False if a container is unhealthy, and True if the pod is stable and has health checks (`checked`).
+
+    In all other cases the health is unknown, and the result is None.
+    """
     conditions = (condition for container in instance.containers for condition in container.conditions)
     if any(condition.name == "healthy" and condition.value == "false" for condition in conditions):
         return False
@@ -532,7 +548,7 @@ def _judge_pod_health(instance: PodInstanceState, *, checked: bool) -> bool | No
 
 
 def _find_last_pod_failure(history: Sequence[PodTermination]) -> TaskFailure | None:
-    """Return the last failure in a pod's termination history, which names neither the task nor the agent."""
+    """Return the last failure in a pod's termination history. The history does not say on which host it happened."""
     if not history:
         return None
     last = max(history, key=lambda termination: termination.terminated_at)
@@ -554,7 +570,8 @@ def _read_crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
         at=failing.at,
     )
 
-    # Earlier releases of mesosctl's Marathon do not count the crashes in a row. Use the average per instance then.
+    # Older releases of mesosctl's Marathon do not report `in_a_row`. Estimate it as the average number of crashes per
+    # instance.
     average = math.ceil(failing.crashes / max(failing.instances, 1))
     return CrashLoop(failing.in_a_row or average, last)
 
@@ -574,7 +591,7 @@ def _read_queue_item(item: QueueAnswer) -> Waiting:
 
 
 def _read_decline_reason(offers: DeclinedOffers) -> Reason:
-    """Put a reason for declining offers into words. An unknown one, such as `FooBar`, becomes `foo bar`."""
+    """Put a reason for declining offers into words. An unknown reason, such as `FooBar`, becomes `foo bar`."""
     plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", offers.reason).lower()
     return Reason(DECLINE_REASON_TEXTS.get(offers.reason, plain), offers.declined, offers.processed)
 

@@ -1,8 +1,10 @@
 """Measures the actual CPU and memory usage of Mesos agents and their containers, by asking the agents directly.
 
-This is the fallback for masters that do not collect the usage themselves, such as those of Apache Mesos. Apache's agent
-measures only containers reliably. Its figures for the host count the page cache as used memory, and give a load average
-instead of CPU time. So the usage of a host is taken here to be the sum of its containers.
+mesosctl's own master collects these figures itself, but Apache's master does not, so this module is the fallback for
+Apache Mesos.
+
+Apache's agent does not report useful figures for the whole host. It counts the page cache as used memory, and gives a
+load average instead of CPU time. So this module takes the sum of the containers as the usage of the host.
 """
 
 from __future__ import annotations
@@ -46,9 +48,9 @@ class _System(msgspec.Struct, frozen=True):
 
 
 def measure_usage(connect: Callable[[str], HttpServer], urls: Mapping[str, str]) -> dict[str, AgentUse]:
-    """Sample the agents' statistics twice, and return the usage of those that answer.
+    """Return the usage of each agent that answers, by agent id. `urls` has the agents' URLs, also by agent id.
 
-    Both `urls` and the result are keyed by agent id.
+    Agents report only the total CPU time so far, so the statistics are sampled twice.
     """
 
     def ask(path: str, kind: type[Answer], id: str) -> Answer | None:
@@ -97,7 +99,7 @@ def _compute_agent_usage(before: Sequence[_Executor], after: Sequence[_Executor]
 
 
 def _compute_cpu_usage(first: _Statistics, last: _Statistics) -> float | None:
-    """Return the average number of CPUs in use between two samples, or None if they do not show it."""
+    """Return the average number of CPUs in use between two samples, or None if the samples lack the needed figures."""
     if first.cpus_user_time_secs is None or last.cpus_user_time_secs is None or last.timestamp <= first.timestamp:
         return None
     user = last.cpus_user_time_secs - first.cpus_user_time_secs
