@@ -322,8 +322,9 @@ class Master:
                     server.close()
 
                 if answer.status not in NOT_LEADING:
-                    # Try this master first from now on.
-                    self._masters.sort(key=url.__ne__)  # False sorts first, and the others keep their order
+                    # Move this master to the front, so that it is tried first from now on. Its sort key is False, and
+                    # the key of all others is True.
+                    self._masters.sort(key=url.__ne__)
                     return answer
 
             if failures and len(failures) == len(self._masters):

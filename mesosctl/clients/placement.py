@@ -30,14 +30,18 @@ def allowed_agents(
     UNIQUE`. `placed` has the agent of each existing instance.
     """
     allowed = candidates
-    rules: list[str] = []
+    limiting_constraints: list[str] = []
     for constraint in requirements.read_constraints(app.spec):
-        values = [agent.value_of(constraint.fieldName) for agent in placed]
-        remaining = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
+        placed_values = [agent.value_of(constraint.fieldName) for agent in placed]
+        remaining = [
+            agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), placed_values)
+        ]
         if len(remaining) < len(allowed):
-            rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
+            limiting_constraints.append(
+                " ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value)))
+            )
         allowed = remaining
-    return allowed, rules
+    return allowed, limiting_constraints
 
 
 def _allows(constraint: Constraint, agent_value: str | None, placed_values: Sequence[str | None]) -> bool:

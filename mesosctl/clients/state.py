@@ -435,7 +435,7 @@ def _build_pod_state(
 ) -> AppState:
     """Return the state of a pod. `actions` maps the id of each deployment to what it is doing to the pod."""
     spec = reported.spec
-    checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
+    has_health_checks = any(container.get("healthCheck") for container in spec.get("containers") or ())
 
     # A pod gets a new version even when it is only scaled, so an instance with an old version need not be outdated. The
     # diagnosis only says how many instances are outdated. Assume that these are the oldest instances.
@@ -451,12 +451,15 @@ def _build_pod_state(
         wanted=int((spec.get("scaling") or {}).get("instances", 1)),
         instances=tuple(
             _mark_if_host_absent(
-                _build_pod_instance(instance, checked=checked, outdated=number < outdated_count), pod.diagnosis
+                _build_pod_instance(instance, checked=has_health_checks, outdated=number < outdated_count),
+                pod.diagnosis,
             )
             for number, instance in enumerate(launched)
         ),
-        reserved=tuple(_build_pod_instance(instance, checked=checked, outdated=False) for instance in reserved),
-        checked=checked,
+        reserved=tuple(
+            _build_pod_instance(instance, checked=has_health_checks, outdated=False) for instance in reserved
+        ),
+        checked=has_health_checks,
         version=str(spec.get("version", "")),
         deployments=tuple(actions),
         actions=tuple(actions.values()),
