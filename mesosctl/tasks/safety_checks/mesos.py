@@ -1,15 +1,16 @@
-"""Safety checks that refuse changes to the Mesos masters which would lose or corrupt their registry.
+"""Safety checks that refuse changes which would lose or corrupt the registry of the Mesos masters.
 
-The registry holds quotas, weights, maintenance schedules, and which agents were drained or are gone. Losing it does not
-stop tasks, because agents register again with a master whose registry is empty.
+The registry holds quotas, weights, maintenance schedules, and which agents were drained or are gone. Tasks survive the
+loss of the registry, because agents register again with a master whose registry is empty.
 
-mesosctl's own ("bundled") master keeps the registry in ZooKeeper, or in a file in its work_dir if there is no
-ZooKeeper. The number of masters does not matter to it. Apache Mesos keeps the registry in a replicated log in the
-work_dir of every master. With such a log, one step may change either the masters or the quorum, and the quorum only by
-one (Mesos' "Operational Guide", "Changing the master quorum").
+A master has one of two implementations, called its *runtime*. The `bundled` runtime is mesosctl's own. It keeps the
+registry in ZooKeeper, or in a file in work_dir if there is no ZooKeeper, so the number of masters may change freely.
+The `apache` runtime keeps the registry in a replicated log in the work_dir of every master. With such a log, one run
+may change either the masters or the quorum, and the quorum only by one (Mesos' "Operational Guide", "Changing the
+master quorum").
 
-A master's *runtime* is `bundled` or `apache`. `facts` is what each reachable host has reported, by host name. In it,
-`mesos.data` has the paths of the registries that exist on the host.
+Each check yields *refusals*, problems that stop the command. `facts` is what each reachable host has reported, by host
+name. A host's `mesos.data` has the paths of the registries that exist there.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_unreadable_files(facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse hosts with a configuration file that cannot be read, because the other checks depend on it."""
+    """Refuse hosts with a configuration file that cannot be read, because the other checks need that file."""
     hosts_by_path: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
         for path in host_facts.mesos.unread:
@@ -55,7 +56,7 @@ def _check_unreadable_files(facts: Mapping[str, Facts]) -> Iterator[Problem]:
 
 
 def _check_registry_location(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse settings with which a master would look for its registry in another place than before.
+    """Refuse settings that would make a master look for its registry in a new place.
 
     Masters with the same old and new location share one refusal.
     """
@@ -117,7 +118,9 @@ def _locate_registry(runtime_kind: str, flags: Mapping[str, str], zk_path: str) 
 
 
 def _needs_no_move(old: str, new: str, facts: Facts) -> bool:
-    """Whether a registry on disk needs no move: the old path has none, or the operator has already copied it."""
+    """Whether a registry on disk needs no move: none exists at `old`, or the operator has already copied it to
+    `new`.
+    """
     return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
 
@@ -126,10 +129,14 @@ def _get_parent_folder(path: str) -> str:
 
 
 def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to drop a master of a replicated log from the inventory. Until it is stopped, it still has a vote."""
+    """Refuse to delete a host from the inventory while its master takes part in a replicated log.
+
+    mesosctl would no longer manage that host. Its master would therefore keep running, and keep its vote.
+    """
     known = {name for host in cluster.hosts for name in host.aliases}
     masters_with_log = [host_facts for host_facts in facts.values() if _get_log_quorum(host_facts) is not None]
     dropped = sorted({address for host_facts in masters_with_log for address in host_facts.mesos.masters} - known)
+
     if dropped:
         yield Problem(
             "mesos-master-left",
@@ -154,7 +161,7 @@ def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> It
         return
 
     are_all_new = all(_get_log_quorum(facts[name]) is None for name in reached)
-    # The argument "" says that the host has no master installed so far.
+    # Find out which runtimes these hosts would get. The last argument is a host's current runtime, and "" means none.
     runtimes = {runtime.predict_runtime(cluster, facts[name], "mesos-master", "") for name in reached}
     if are_all_new and runtimes != {tarball.BUNDLED}:
         unreached = [name for name in masters if name not in facts]
@@ -172,8 +179,8 @@ def _check_unreached_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> It
 def _check_quorum_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse changes of the quorum that a replicated log may not survive.
 
-    These are changes from a quorum of one, changes to a quorum of one, and changes of the quorum and the masters in the
-    same step.
+    Three kinds of change are dangerous: raising the quorum from 1, lowering it to 1, and changing the quorum and the
+    set of masters in the same run.
     """
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
     # The present quorum of each host that has a replicated log, by host name.
@@ -225,8 +232,9 @@ def _make_quorum_from_one_refusal(cluster: Cluster, before: list[str], count: in
 
 
 def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
-    """Return the refusal for shrinking to the single master in `stays`. `goes` has the masters that would be
-    removed.
+    """Return the refusal for shrinking to a single master.
+
+    `stays` has that master's name, and `goes` has the names of the masters that would be removed.
     """
     return Problem(
         "mesos-quorum-to-one",
@@ -240,9 +248,10 @@ def _make_quorum_to_one_refusal(stays: list[str], goes: list[str]) -> Problem:
 
 
 def _explain_quorum_steps(old: int, new: int, before: list[str], after: list[str]) -> str:
-    """Return advice on the first two steps from the quorum `old` to `new`, following Mesos' Operational Guide.
+    """Return advice on how to change the quorum from `old` to `new` safely, following Mesos' Operational Guide.
 
-    `before` and `after` are the masters' names. Each step is an inventory that `mesosctl validate` accepts.
+    `before` and `after` are the names of the current and the desired masters. The advice covers the first two runs of
+    `bootstrap`. Each run has an inventory that `mesosctl validate` accepts.
     """
     again = ", and so on" if abs(new - old) > 1 else ""
     if new > old:

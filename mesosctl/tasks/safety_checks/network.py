@@ -1,8 +1,10 @@
 """Safety checks that the hosts of a cluster will be able to reach each other.
 
-They refuse a host whose `address` is not one at which the other hosts can reach it, and a Docker bridge whose network
-would cover addresses that the host needs. A host's `entry` is how the inventory lists it for SSH, which may differ from
-its `address` within the cluster. `mesosctl check` uses the same functions.
+A host's `entry` is the name or IP address by which the inventory lists the host for SSH. Its `address` is where the
+other hosts connect to it. The two may differ, for example as a public and a private address.
+
+The checks stop a command if the other hosts cannot reach a host at its `address`, or if Docker's bridge would hide
+addresses that a host needs. `mesosctl check` uses the same functions.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ OTHER_NETWORK_ADVICE = f'set "bip" in {bridge.DAEMON_JSON} to a network that is 
 def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
     """Return why the other hosts could not reach a host at its `address`.
 
-    Returns "" if they can, or if the host has not reported its addresses.
+    Returns "" if the host is reachable there, or if the host has not reported its addresses.
     """
     own_addresses = facts.network.addresses
     outward_addresses = list_some(
@@ -37,11 +39,15 @@ def explain_wrong_address(cluster: Cluster, host: Host, facts: Facts) -> str:
 
     if not own_addresses:
         return ""
+
+    # Loopback is fine here, because the cluster has only one host. `works_by_name` covers a host that an older mesosctl
+    # configured with a host name instead of an IP address.
     if is_loopback(host.address) or host.address in own_addresses or named_hosts.works_by_name(cluster, host, facts):
         return ""
 
-    # If no address was found for a host, its `address` is still its entry. But an IP address as the entry is meant for
-    # the other hosts if mesosctl logs in at a separate `ssh.address`.
+    # If `address` equals `entry`, mesosctl usually could not choose an address, and has fallen back on the entry. The
+    # exception is an entry that is an IP address while mesosctl logs in at a separate `ssh.address`. The operator has
+    # then deliberately given that IP address for the other hosts.
     is_entry_for_other_hosts = host.ssh.address and is_address(host.entry)
     if host.address == host.entry and not is_entry_for_other_hosts:
         return (
@@ -68,9 +74,11 @@ def check_addresses(
 ) -> Iterator[Problem]:
     """Refuse hosts whose address is wrong, or is in `lost_hosts`, the inventory's list of blocked former hosts.
 
-    All wrong addresses share one refusal, so that its suggested lines can be pasted together. `servers` has the facts
-    of servers that the run does not change. They are checked too, because the run's hosts would be configured with
-    their addresses.
+    All wrong addresses are reported in one problem, so that the suggested inventory lines can be pasted together.
+
+    `facts` is what the hosts of this run have reported. `servers` adds the facts of hosts outside the run that have
+    ZooKeeper, a master or Marathon. Those hosts are checked too, because their addresses would be written into the
+    configuration of the run's hosts.
     """
     facts = {**(servers or {}), **facts}
     reasons = {}
@@ -81,8 +89,8 @@ def check_addresses(
             reasons[host.name] = f"the other hosts cannot reach it at {host.address}"
 
     for host in cluster.hosts:
-        # The inventory's validation has compared only the entries with `lost_hosts`, not the addresses that they
-        # resolve to.
+        # When the inventory was validated, only each host's `entry` was compared with `lost_hosts`. The host's IP
+        # address was not known yet.
         if host.ip in cluster.lost_hosts:
             what = f"its address {host.ip} is in lost_hosts, so the other hosts would not answer it"
             yield Problem(HOST_ADDRESS, (host.name,), what, "if the lost machine is gone for good, delete it there")
@@ -97,9 +105,9 @@ def check_addresses(
 
 
 def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to start Docker on an agent if its bridge would take a network that the host needs to reach.
+    """Refuse to start Docker on an agent if Docker's bridge network would hide addresses that the host needs.
 
-    There is no refusal if mesosctl can give the bridge another network itself.
+    Nothing is refused if mesosctl can configure a harmless network for the bridge.
     """
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
@@ -118,5 +126,8 @@ def check_docker_bridges(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def binds_address(cluster: Cluster, host: Host) -> bool:
-    """Whether a service of the host listens on `host.address`, because the inventory sets no other address for it."""
+    """Whether the host runs ZooKeeper, a master or an agent that listens on `host.address`.
+
+    That is the default, but the inventory can tell these services to listen elsewhere.
+    """
     return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not listens_elsewhere(cluster, host)

@@ -1,8 +1,11 @@
 """The safety check that mesosctl does not take over files, directories or ports that belong to other software.
 
-Each host reports its *occupants*: the systemd units, configuration files, non-empty directories and listening processes
-that are in the way of a service, and that mesosctl has no record of creating. This module turns them into *refusals*,
-problems that stop the command. The operator can override most of them with `--accept ID`.
+Each host reports its *occupants*. An occupant is a systemd unit, configuration file, non-empty directory or listening
+process that is in the way of one of mesosctl's services. Things that mesosctl has recorded as its own are not
+occupants.
+
+This module turns the occupants into *refusals*, problems that stop the command. The operator can override most refusals
+with `--accept ID`.
 """
 
 from __future__ import annotations
@@ -25,14 +28,17 @@ FOREIGN_IDS = {
 }
 """The id of the refusal for each service. The key "" stands for all other services."""
 SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
-"""Maps the id of another check's refusal to the id here that concerns the same files."""
+"""Maps the id of a refusal from another module to the id that this module uses for the same files."""
 
 
 def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
     """Return a refusal for each file, directory or port that belongs to another program.
 
-    Hosts with the same refusal are merged. `earlier` has the refusals of checks that know a specific program. If such a
-    refusal cannot be overridden, the matching refusal here is left out, because it would suggest `--accept` in vain.
+    Identical refusals for several hosts are merged into one.
+
+    `other_refusals` come from more specific checks, such as ZooKeeper's, which have already run. If one of these
+    forbids a takeover and cannot be overridden, this function does not report the same conflict again. Its own message
+    would suggest `--accept`, which could not help.
     """
     # Pairs of (refusal id, host name).
     already_refused = {
@@ -96,10 +102,10 @@ def _make_port_refusal(listener: ForeignListener) -> Problem:
 
 
 def _make_shared_directory_refusal(directory: ForeignDirectory) -> Problem:
-    """Return the refusal for a directory that has files which its service did not write.
+    """Return the refusal for a service's directory that also contains unrelated files.
 
     mesosctl never changes the mode or owner of such a directory. So the refusal can be overridden only if the service
-    can use the directory as it is: it may write there, or its data is already there.
+    can use the directory unchanged: either the service may write there, or its data is already there.
     """
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"

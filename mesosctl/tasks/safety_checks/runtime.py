@@ -1,7 +1,8 @@
 """Works out which implementation of Mesos and Marathon a cluster's hosts will run.
 
-There are two *runtimes*: the one that is bundled with mesosctl, and Apache Mesos. Neither can read the other's data, so
-the safety checks and `mesosctl restore` need to know which one the inventory's `distribution` installs.
+There are two implementations, called *runtimes*: mesosctl's own (`bundled`), and Apache Mesos (`apache`). Neither can
+read the other's data. The safety checks and `mesosctl restore` therefore need to know which runtime a host will get.
+The inventory's key `distribution` only says where the software comes from, such as a tarball or OS packages.
 """
 
 from __future__ import annotations
@@ -20,14 +21,15 @@ NAMES = {BUNDLED: "the bundled runtime", APACHE: "Apache Mesos"}
 def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
     """Return the runtime that a program on a host will have once the inventory is applied: `bundled` or `apache`.
 
-    The result is "" if the distribution is `preinstalled` and the program is missing. `present` is the program's
-    current runtime, which stays if the declared tarball is already installed.
+    `program` is a name such as "mesos-master". The result is "" if the distribution is `preinstalled` and the host
+    lacks that program.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return BUNDLED
     if cluster.distribution == "preinstalled":
         return facts.mesos.present.get(program, "")
     if isinstance(cluster.distribution, MesosTarball):
+        # `CURRENT` is the symlink to the release in use. If it already points to this tarball, nothing will change.
         is_installed = (CURRENT, cluster.distribution.sha256) in facts.releases
         if is_installed:
             return present
@@ -36,9 +38,9 @@ def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) 
 
 
 def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
-    """Return which Marathon a cluster runs.
+    """Return which Marathon a cluster runs: mesosctl's own or Apache's.
 
-    It is the bundled one with every distribution of Mesos, unless a host already has Apache's Marathon.
+    The bundled Marathon is used with Apache Mesos too, unless a host already has Apache's Marathon installed.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED
@@ -48,9 +50,10 @@ def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> Marath
 
 
 def reads_registry_in_zookeeper(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Whether the masters can read the registry that bundled masters keep in ZooKeeper.
+    """Whether the cluster's masters can read a registry in ZooKeeper, which only bundled masters can.
 
-    The installed masters are considered too, because a tarball or an OS package may contain the bundled programs.
+    The inventory's `distribution` does not always tell, because a tarball or an OS package may contain the bundled
+    programs. So the masters that are installed on the hosts are considered too.
     """
     masters = filter(None, (host_facts.mesos.master for host_facts in facts.values()))
     return cluster.can(Capability.REGISTRY_IN_ZOOKEEPER) or any(master.runtime == BUNDLED for master in masters)

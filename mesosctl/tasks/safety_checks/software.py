@@ -1,8 +1,8 @@
 """Safety checks that each host can get and run the software that the inventory declares for it.
 
-They cover ZooKeeper's package, the Python and kernel that mesosctl's own ("bundled") Mesos needs, preinstalled
-programs, and Maven's settings. They run before any host is changed. `facts` is what each reachable host has reported,
-by host name.
+The checks cover ZooKeeper's package, preinstalled programs and Maven's settings. They also cover the Python and the
+kernel that mesosctl's own ("bundled") implementation of Mesos needs. They run before any host is changed, and yield
+*refusals*, problems that stop the command. `facts` is what each reachable host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def check_maven_settings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a Maven settings file into which the proxy cannot be merged."""
+    """Refuse a Maven settings file if mesosctl cannot add the cluster's HTTP proxy to it."""
     for name, host_facts in facts.items():
         for path, reason in maven.find_unmergeable_files(cluster, host_facts).items():
             yield Problem(
@@ -68,10 +68,10 @@ def check_maven_settings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _would_replace_foreign_zookeeper(cluster: Cluster, facts: Facts) -> bool:
-    """Whether mesosctl's default ZooKeeper release would replace a server of another version that others installed.
+    """Whether mesosctl would replace a hand-installed ZooKeeper with a version that the operator has not chosen.
 
-    The default release (`PINNED_VERSION`) is used if the host has no ZooKeeper package and the inventory sets no
-    tarball. In that case, the operator has not chosen the version.
+    mesosctl installs its default release (`PINNED_VERSION`) if the host's OS has no ZooKeeper package and the inventory
+    sets no tarball.
     """
     uses_default_release = not cluster.zookeeper.tarball and package.choose_tarball(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
@@ -103,7 +103,7 @@ def _check_kernel_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 def _check_preinstalled_programs(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to take over a running, preinstalled program if its file is not where the inventory says.
 
-    The running process would be stopped, and the service that replaces it could not start.
+    mesosctl would stop the running process, and then fail to start the program as its own service.
     """
     if cluster.distribution != "preinstalled":
         return

@@ -1,10 +1,12 @@
 """Safety checks that two clusters do not share their secrets by way of the same state folder.
 
 The machine that runs mesosctl keeps each cluster's passwords and keys in a state folder, which is named after the
-cluster. A second cluster with the same name, such as one from a copied inventory, would get the first one's secrets.
+cluster. A second cluster with the same name, for example from a copied inventory, would get the first cluster's
+secrets.
 
-A mesosctl command normally gives such a cluster its own folder before this check runs. The command cannot do so if the
-hosts that would show the difference are down, and an Ansible playbook never does so.
+A mesosctl command normally notices from the hosts' reports (`facts`) that the cluster is a different one, and gives it
+a separate folder before these checks run. The checks catch the remaining cases: the hosts were down, or an Ansible
+playbook is running, which never chooses a separate folder.
 """
 
 from __future__ import annotations
@@ -27,7 +29,8 @@ SHARED_SECRETS = "shared-secrets"
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to use a state folder that belongs to a cluster with other servers.
 
-    The exception is a rebuilt cluster, whose hosts are all new and whose secrets were imported for this inventory.
+    The exception is a lost cluster that is being rebuilt (`is_rebuilt`). All its hosts are new, and the operator has
+    run `mesosctl state import` for this inventory.
     """
     other_servers = folder.find_foreign_servers(cluster, facts) if facts else set()
     if not other_servers:
@@ -44,8 +47,8 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
             "hosts replace all of those, first run `mesosctl state import FILE` with a backup or an export"
         )
         yield Problem(COPIED_INVENTORY, (), what, fix)
-    # The folder has been used with some inventory before, so the import may have been meant for that inventory's
-    # servers.
+    # This looks like a rebuild, but the folder has been used with an inventory before. The secrets may therefore have
+    # been imported for the old servers and not for these hosts, so the operator has to confirm.
     elif ClusterState(cluster.state_dir).inventories.exists():
         fix = "for a separate cluster, choose another `name`. If these hosts replace all of those, it is the same one"
         yield Problem(COPIED_INVENTORY, (), what, fix, may_be_accepted=True)
@@ -54,13 +57,13 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
     """Yield a warning for each other cluster on this machine that has the same secrets.
 
-    Earlier releases gave the same secrets to clusters with the same name.
+    Such clusters exist because older releases of mesosctl gave the same secrets to all clusters with the same name.
     """
     state = ClusterState(cluster.state_dir)
     record = cluster.record or read_cached(state)
 
-    # Each state folder caches its cluster's record, which has the cluster's id and the addresses (`routes`) of its
-    # servers.
+    # A cluster's servers store a record with the cluster's id and the servers' addresses (`routes`). Each state folder
+    # has a cached copy of that record, so searching for these copies finds the other clusters.
     for path in sorted(state.folder.parent.glob(f"*/{state.record.name}")):
         other_state = ClusterState(path.parent)
         fix_by_secret = dict(_find_shared_secrets(state, other_state)) if other_state != state else {}
@@ -76,7 +79,7 @@ def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
 
 
 def _find_shared_secrets(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
-    """Yield a description of each kind of secret that both folders have, with the command that replaces it."""
+    """Yield (description, command that replaces the secret) for each kind of secret that is equal in both folders."""
     authorities = read_lines_or_empty(state.authorities)
     if authorities and authorities == read_lines_or_empty(other.authorities):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"

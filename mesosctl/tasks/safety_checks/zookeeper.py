@@ -1,12 +1,11 @@
 """Safety checks that protect the data of each ZooKeeper server, including a server that mesosctl did not install.
 
-They run before any host is changed, and compare the inventory with `facts`, which is what each reachable host has
-reported, by host name. Each yields *refusals*, problems that stop the command. They cover foreign servers, unreadable
-or incomplete data, moves to another directory, and changes of server ids and ports. `zookeeper_members.py` checks
-changes of the ensemble's members.
+The checks run before any host is changed, and yield *refusals*, problems that stop the command. They compare the
+inventory with `facts`, which is what each reachable host has reported, by host name. They cover servers that mesosctl
+did not install (*foreign* servers), unreadable or incomplete data, moves to another directory, and changes of server
+ids and ports. `zookeeper_members.py` checks changes of the ensemble's members.
 
 In a host's facts, `ours` means that mesosctl has written zoo.cfg, and `peers` are that file's `server.N` lines, by id.
-`find_place_before_move` returns None unless the server has data that must move or change its owner.
 """
 
 from __future__ import annotations
@@ -37,10 +36,11 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Refuse a ZooKeeper that mesosctl did not install, if it runs in the way of ours or its data would be moved.
+    """Refuse a foreign ZooKeeper if it conflicts with the server that mesosctl would run, or if its data would be
+    moved.
 
-    This adds what the general check in `ownership.py` cannot know. A running server is allowed if mesosctl's service
-    can take its place.
+    A running foreign server is allowed if mesosctl's service can simply replace it. The general check for other
+    programs' files and ports (`ownership.py`) cannot judge this, because it does not know ZooKeeper's configuration.
     """
     server = facts.zookeeper
     for process in server.processes:
@@ -56,7 +56,7 @@ def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterato
             )
             return
 
-    # mesosctl would have to move the foreign server's data.
+    # `find_place_before_move` returns None unless the server has data that mesosctl would move or give to another user.
     if not server.ours and zookeeper_place.find_place_before_move(cluster, facts) is not None:
         yield Problem(
             "zookeeper-foreign",
@@ -68,14 +68,14 @@ def _check_foreign_server(cluster: Cluster, host: Host, facts: Facts) -> Iterato
 
 
 def _can_take_over(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
-    """Whether mesosctl's service can replace a running server: it has the same data and port, and nothing must move."""
+    """Whether mesosctl's service can replace a running server without changing its port, data directory or user."""
     zookeeper = cluster.zookeeper
     has_same_data_and_port = (process.data_dir, process.port) == (zookeeper.data_dir, str(zookeeper.client_port))
     return has_same_data_and_port and zookeeper_place.find_place_before_move(cluster, facts) is None
 
 
 def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
-    """Whether bootstrap would change a foreign server, or could not start its own next to it.
+    """Whether `bootstrap` would change a foreign server, or could not start a second server beside it.
 
     A port or data directory that could not be determined ("") counts as a collision.
     """
@@ -90,7 +90,7 @@ def _collides(cluster: Cluster, process: ZooKeeperProcess) -> bool:
 
 
 def _list_declared_directories(cluster: Cluster) -> list[str]:
-    """Return the inventory's data directory, and its log directory if that is another one."""
+    """Return the inventory's data directory, and also the log directory if the two differ."""
     zookeeper = cluster.zookeeper
     return list(dict.fromkeys((zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir)))
 
@@ -101,7 +101,7 @@ def _get_inventory_key(cluster: Cluster, path: str) -> str:
 
 
 def _check_readable(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
-    """Refuse an unreadable zoo.cfg or data directory, because it is then unknown whether there is data to lose."""
+    """Refuse an unreadable zoo.cfg or data directory, because mesosctl cannot tell whether there is data to lose."""
     if server.config == "unreadable":
         yield Problem(
             "zookeeper-unknown",
@@ -127,6 +127,7 @@ def _check_transaction_log(host: Host, server: ZooKeeperFacts) -> Iterator[Probl
     """
     data, log = server.get_directory(server.data_dir), server.get_directory(server.log_dir)
     is_stopped = server.started and server.mode == "silent"  # mesosctl has started it before, and it does not answer
+    # `commits` means that the directory has data written by clients, and `logs` that it has transaction logs.
     has_lost_log = server.log_dir != server.data_dir and data.commits and not log.logs
     if is_stopped and has_lost_log:
         yield Problem(
@@ -154,12 +155,14 @@ def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pro
         ("log", server.log_dir, zookeeper.data_log_dir or zookeeper.data_dir),
     ):
         source, target = server.get_directory(old), server.get_directory(new)
-        # Nothing moves if both paths lead to the same directory.
+        # Nothing moves if both paths lead to the same directory, for example through a symlink.
         if old == new or (source.identity and source.identity == target.identity):
             continue
 
-        # The target may hold the other kind of data if the server already uses it. Any further data there is foreign,
-        # unless an interrupted move has put it there. `server.moved` maps (target, kind) of such a move to its source.
+        # Data in the target belongs to another ZooKeeper, with two exceptions. First, an interrupted move may have put
+        # it there. `server.moved` maps the (target, kind) of each unfinished move to its source. Second, the server may
+        # already use the target for the other kind of data, as when logs move into the directory that has its
+        # snapshots.
         is_from_interrupted_move = (new, kind) in server.moved or server.moved.get((old, kind)) == new
         is_own_directory = new in (server.data_dir, server.log_dir)
         has_foreign_logs = target.logs and (kind == "log" or not is_own_directory)
@@ -191,7 +194,9 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
         if host.name in facts:
             yield from _check_myid(cluster, host, facts[host.name], configured)
 
-    # For a host without a known `myid`, compare the inventory with the id that the servers' zoo.cfg gives its address.
+    # A host's `myid` is unknown if the host is unreachable or has no such file. In that case, look up the host's
+    # address in the servers' zoo.cfg, and compare that id with the inventory. zoo.cfg may list the host by its
+    # `address` or by its `entry`, the name that the inventory uses for SSH.
     hosts_by_address = {
         bracket_ipv6(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
     }
@@ -216,9 +221,9 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
 def _check_myid(
     cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
-    """Refuse a `myid` that contradicts the inventory or the `configured` ensembles, and say what is to be corrected.
+    """Refuse a host whose file `myid` contradicts the inventory or zoo.cfg, and say which side to correct.
 
-    `configured` has each distinct list of servers in the hosts' zoo.cfg files.
+    `configured_ensembles` has each distinct list of servers in the hosts' zoo.cfg files.
     """
     myid = _get_myid(cluster, facts)
     if not myid:
@@ -233,8 +238,9 @@ def _check_myid(
 
     if len(configured_ids) == 1 and int(myid) not in configured_ids:
         [expected] = configured_ids
-        # An inventory that lists hosts by role (`has_lists`) declares no ids. The host then gets the id in its `myid`,
-        # unless another server has that id.
+        # Advise correcting `myid` if the inventory agrees with zoo.cfg, or if the inventory has merely taken over the
+        # wrong id. The latter happens in an inventory that lists its hosts by role (`has_lists`), which declares no
+        # ids. Each host then gets the id from its `myid`, unless another server has that id.
         is_adopted = cluster.origins.has_lists and not any(int(myid) in ensemble for ensemble in configured)
         if expected == host.zookeeper_id or is_adopted:
             yield Problem(

@@ -7,12 +7,9 @@ The checks run before any host is changed, and yield *refusals*, problems that s
 reachable host has reported, by host name. Where information is missing, the checks assume the worst: a server that does
 not answer counts as not serving.
 
-Words used here:
-
-- A *configured* ensemble is the list of servers in a zoo.cfg.
-- A *previous* ensemble is the one that a server still runs with, because its restart for a new zoo.cfg is `pending`.
-- A server has `commits` if clients have written data to it.
-- `find_minority` returns a result if no server is serving, and those with data need empty servers for a quorum.
+A *configured* ensemble is the list of servers in a zoo.cfg. If a run was interrupted after it rewrote that file, the
+server's restart is `pending`, and the server still runs with its *previous* ensemble. A server has `commits` if clients
+have written data to it.
 """
 
 from __future__ import annotations
@@ -46,11 +43,13 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a change of members after which a leader could be elected that lacks the latest commits.
+    """Refuse a change of members if it could let a server without the latest commits become the leader.
 
-    Each previous or configured ensemble is compared with the inventory's. Every majority of the old ensemble must
-    overlap every majority of the new one. Members that have lost their data may rejoin only if they are a minority, and
-    all other reachable members are in the quorum.
+    Each previous or configured ensemble is compared with the ensemble in the inventory. Every majority of the old
+    ensemble must overlap every majority of the new one.
+
+    Members that have lost their data may rejoin under two conditions: they are a minority, and all other reachable
+    members are in the quorum.
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     if not any(get_server_data(cluster, host_facts).commits for host_facts in facts.values()):
@@ -90,10 +89,8 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
-    """Return the refusal for the servers in `lost`, whose data is gone.
-
-    Such servers may join only an ensemble that has a leader.
-    """
+    """Return the refusal for servers that have lost their data. They may join only an ensemble that has a leader."""
+    # A special case has its own advice: no server is serving, and too few have kept their data to form a quorum.
     if survivors := minority.find_minority(cluster, facts):
         return survivors.to_problem(cluster)
 
@@ -111,8 +108,8 @@ def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: 
 def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to remove a server while an earlier, interrupted change of members has not reached all servers.
 
-    It is no longer known which servers left in the interrupted change, and they may have the last commits. The removal
-    is safe if one of the staying servers leads, because a leader has all commits, whoever the other members were.
+    The interrupted change may have removed servers too. zoo.cfg no longer lists them, but they may have the last
+    commits. The removal is safe if one of the staying servers leads, because a leader always has all commits.
     """
     staying = cluster.with_role(Role.ZOOKEEPER)
     new = {host.zookeeper_id or 0 for host in staying}
@@ -135,10 +132,11 @@ def _check_interrupted_change(cluster: Cluster, facts: Mapping[str, Facts]) -> I
 
 
 def _check_empty_ensemble(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Check a run in which no reachable server has data that clients wrote.
+    """Yield the refusals for a run in which no reachable server has commits.
 
-    That is normal for a first bootstrap, even an interrupted one. It is refused if servers had data before, or if an
-    unreachable server may have data and the empty ones form a majority.
+    Empty servers are normal for a first bootstrap, even an interrupted one. The run is refused if the servers had data
+    before. It is also refused if the empty servers form a majority while another server, which may have data, is
+    unreachable.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
     for directory, names in find_emptied_servers(cluster, facts).items():
@@ -169,8 +167,8 @@ def check_data_kept_by_reset(
 ) -> Iterator[Problem]:
     """Refuse to install a majority of empty servers next to servers whose data `mesosctl reset` has kept.
 
-    A reset removes zoo.cfg, so the other checks see no ensemble for that data. The empty servers could elect a leader
-    that erases it. `selected` has the names of the hosts that the run installs.
+    The empty servers could elect a leader that erases the kept data. The other checks miss this case, because they rely
+    on zoo.cfg, which a reset removes. `selected` has the names of the hosts that the run installs.
     """
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     kept = [name for name in servers if name in facts and get_server_data(cluster, facts[name]).commits]
@@ -193,9 +191,9 @@ def check_data_kept_by_reset(
 
 
 def check_data_before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
-    """Return refusals for merely starting ZooKeeper if most or all of its servers have lost their data.
+    """Return the refusals for starting ZooKeeper after most or all of its servers have lost their data.
 
-    Nothing is refused unless all servers were reached, because the others may have the data.
+    Nothing is refused if a server is unreachable, because that server may still have the data.
     """
     names = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     if set(names) - facts.keys():
@@ -203,12 +201,13 @@ def check_data_before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> lis
 
     if not any(get_server_data(cluster, facts[name]).commits for name in names):
         return list(_check_empty_ensemble(cluster, facts))
+    # The result is None unless no server is serving, and too few have kept their data to form a quorum.
     survivors = minority.find_minority(cluster, facts)
     return [survivors.to_problem(cluster)] if survivors and len(survivors.empty) >= survivors.quorum else []
 
 
 def _explain_next_step(old: set[int], new: set[int]) -> str:
-    """Return advice on the one server to add or remove first, on the way from the ids `old` to `new`."""
+    """Return advice on which single server to add or remove first. `old` and `new` are the ensembles' server ids."""
     joining, leaving = sorted(new - old), sorted(old - new)
     if joining:
         return f"change one server at a time: keep the old ones and add server {joining[0]} only"
@@ -218,7 +217,8 @@ def _explain_next_step(old: set[int], new: set[int]) -> str:
 def _check_standalone_growth(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to grow a standalone server with data to three or more servers in one step.
 
-    The empty servers could outvote it. Growing to two is safe, because both are then needed for a quorum.
+    The empty servers could outvote the server with the data. Growing to two servers is safe, because a quorum then
+    needs both.
     """
     members = cluster.with_role(Role.ZOOKEEPER)
     if len(members) <= 2:
@@ -240,10 +240,10 @@ def _is_standalone(server: ZooKeeperFacts) -> bool:
 
 
 def _check_joining_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to add a server whose id is smaller than an existing one to a running ensemble of ZooKeeper 3.4.
+    """Refuse to add a server to a running ensemble of ZooKeeper 3.4 unless the new server has the largest id.
 
-    That version, which Ubuntu 22.04 has, learns about new servers only when it restarts. Until then it accepts
-    connections only from servers with a larger id (see its QuorumCnxManager).
+    A server of that version, which Ubuntu 22.04 ships, learns about new members only when it restarts. Until then it
+    accepts connections only from servers with a larger id than its own (see ZooKeeper's QuorumCnxManager).
     """
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     previous_ensembles = list(find_previous_ensembles(cluster, facts))

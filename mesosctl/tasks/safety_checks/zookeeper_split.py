@@ -1,10 +1,10 @@
 """The safety check against merging ZooKeeper servers that may have had separate leaders (a split brain).
 
-The server with the latest epoch wins an election, and the others discard whatever it lacks. A server that has led an
-ensemble of its own may have the latest epoch without the cluster's last commits.
+The server with the latest epoch wins an election, and the other servers then discard all data that the winner lacks. A
+server that has led a separate ensemble may have the latest epoch, although it lacks the cluster's last commits.
 
-An interrupted change of members also leaves two configurations, but is not a split, because the majorities of those two
-ensembles always overlap.
+Two versions of zoo.cfg do not always mean a split. An interrupted change of members also leaves two versions, but the
+majorities of those two ensembles always overlap, so they cannot have had different leaders.
 """
 
 from __future__ import annotations
@@ -22,11 +22,13 @@ from mesosctl.tasks.zookeeper.members import get_server_data, majorities_meet
 
 
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Yield a refusal for each member of the main ensemble whose own zoo.cfg would have let it have another leader.
+    """Yield a problem that stops the command for each member of the main ensemble that may have had another leader.
 
-    The main ensemble is the set of server ids that the most servers with data are configured for. A member may have had
-    another leader unless every majority of its own ensemble overlaps every majority of the main one
-    (`majorities_meet`). `facts` is what each reachable host has reported, by host name.
+    The *main* ensemble is the most common set of server ids in the zoo.cfg files of the servers that have data. A
+    member whose own zoo.cfg lists other ids is safe only if every majority of those ids overlaps every majority of the
+    main ensemble (`majorities_meet`).
+
+    `facts` is what each reachable host has reported, by host name.
     """
     # The id and the facts of each server that has a readable zoo.cfg.
     servers = {
@@ -65,7 +67,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _explain_rejoining(cluster: Cluster, name: str, facts: Facts) -> str:
-    """Return advice with a command that sets a server's data and zoo.cfg aside, so that it can rejoin empty."""
+    """Return advice with a command that sets a server's data and zoo.cfg aside, so that the server can rejoin empty."""
     data = facts.zookeeper.data_dir or cluster.zookeeper.data_dir
     folders = dict.fromkeys((data, facts.zookeeper.log_dir or data))
     paths = [shlex.quote(path) for path in (*(f"{folder}/version-2" for folder in folders), f"{CONF}/zoo.cfg")]

@@ -1,8 +1,10 @@
 """Safety checks that the Mesos masters and Marathon keep access to their state in ZooKeeper.
 
-They would lose it if the inventory replaced all ZooKeeper servers at once, or gave them credentials that the ACLs of
-their data do not allow. A *login* here is `user:password` for ZooKeeper. The checks run before any host is changed.
-`facts` is what each reachable host has reported, by host name.
+Access is lost if the inventory replaces all ZooKeeper servers at once. It is also lost if the masters and Marathon get
+a new login (`user:password`) that the ACLs on their data do not allow.
+
+The checks run before any host is changed, and yield *refusals*, problems that stop the command. `facts` is what each
+reachable host has reported, by host name.
 """
 
 from __future__ import annotations
@@ -44,7 +46,10 @@ def _list_state_owners(facts: Mapping[str, Facts]) -> list[ServiceConfiguration]
 def _check_ensemble_replaced(
     cluster: Cluster, facts: Mapping[str, Facts], owners: list[ServiceConfiguration]
 ) -> Iterator[Problem]:
-    """Refuse an inventory that has none of the ZooKeeper servers that `owners` use, if its own servers are empty."""
+    """Refuse an inventory that replaces all current ZooKeeper servers with empty ones.
+
+    `owners` are the configurations of the masters and Marathons, which list the current servers.
+    """
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     current_servers = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
     inventory_addresses = {name for host in cluster.hosts for name in map(bracket_ipv6, host.aliases)}
@@ -64,10 +69,11 @@ def _check_ensemble_replaced(
 
 
 def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a run after which masters or Marathon would log in to ZooKeeper with other credentials than now.
+    """Refuse a run that would change the login with which the masters or Marathon access ZooKeeper.
 
-    A host that was restored from an old snapshot still has the credentials from before a rotation of the secrets. Such
-    a host is ignored, unless a majority of the ZooKeeper servers has that old data too.
+    A host that was restored from an old snapshot may still have the login from before the passwords were rotated.
+    Changing its login is right, so such a host is ignored. The exception is when a majority of the ZooKeeper servers
+    was restored, because the ACLs in their data allow only the old login.
     """
     restored_hosts = authority.find_hosts_behind(cluster, facts)
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -93,10 +99,10 @@ def _check_login_changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
 
 
 def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse to install over ZooKeeper data of an earlier installation that our credentials cannot change.
+    """Refuse to install over the ZooKeeper data of an earlier installation if our logins may not change that data.
 
-    After `mesosctl reset`, no master is left whose credentials could be compared. The ACLs in the kept data are
-    compared instead.
+    `mesosctl reset` keeps the data but removes the masters, so their configuration no longer shows the old login. Our
+    logins are compared with the ACLs in the kept data instead.
     """
     own_acl_ids = set(map(_compute_acl_id, zookeeper_logins(cluster)))
     acl_ids_by_host = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
@@ -139,9 +145,9 @@ def _explain_login_fix(cluster: Cluster) -> str:
 
 
 def _find_own_peer_addresses(facts: Facts) -> list[str]:
-    """Return the address that a host's zoo.cfg gives to the host's own id, as a list that may be empty.
+    """Return the address that a host's zoo.cfg lists for the host's own server id, as a list that may be empty.
 
-    With it, a server is recognized even if its address has changed since zoo.cfg was written.
+    This address identifies the server even if the host has moved to a new address since zoo.cfg was written.
     """
     server = facts.zookeeper
     own_id = server.get_directory(server.data_dir).myid

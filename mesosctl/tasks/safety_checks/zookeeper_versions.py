@@ -20,9 +20,10 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 
 
 def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a change of members if the running or the declared release can stall on such a change (ZOOKEEPER-3829).
+    """Refuse to change the ensemble's members with a release that can stall on such a change (ZOOKEEPER-3829).
 
-    Only a running ensemble is in danger, because servers that are all stopped read the same members when they start.
+    Both the running release and the release that the inventory would install are checked. The defect needs servers that
+    disagree about the members during a rolling restart. An ensemble that is entirely stopped is therefore safe.
     """
     serving = [host for host in facts.values() if host.zookeeper.serves]
     releases = [
@@ -43,10 +44,10 @@ def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
 
 
 def _check_missing_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """Refuse a server that has a transaction log but no snapshot, because releases after 3.4 do not start that way.
+    """Refuse a server that has a transaction log but no snapshot, because releases after 3.4 cannot start without one.
 
-    It is allowed if the running or the declared release needs no snapshot, or if the inventory turns that requirement
-    off.
+    Nothing is refused if the running release, or the release that the inventory would install, needs no snapshot. The
+    inventory can also turn the requirement off with a ZooKeeper setting (`snapshots.SETTING`).
     """
     if cluster.zookeeper.settings.get(snapshots.SETTING) == "true":
         return
