@@ -133,9 +133,11 @@ def _check_dropped_masters(cluster: Cluster, facts: Mapping[str, Facts]) -> Iter
 
     mesosctl would no longer manage that host. Its master would therefore keep running, and keep its vote.
     """
-    known = {name for host in cluster.hosts for name in host.aliases}
+    inventory_addresses = {name for host in cluster.hosts for name in host.aliases}
     masters_with_log = [host_facts for host_facts in facts.values() if _get_log_quorum(host_facts) is not None]
-    dropped = sorted({address for host_facts in masters_with_log for address in host_facts.mesos.masters} - known)
+    dropped = sorted(
+        {address for host_facts in masters_with_log for address in host_facts.mesos.masters} - inventory_addresses
+    )
 
     if dropped:
         yield Problem(
@@ -253,18 +255,18 @@ def _explain_quorum_steps(old: int, new: int, before: list[str], after: list[str
     `before` and `after` are the names of the current and the desired masters. The advice covers the first two runs of
     `bootstrap`. Each run has an inventory that `mesosctl validate` accepts.
     """
-    again = ", and so on" if abs(new - old) > 1 else ""
+    and_so_on = ", and so on" if abs(new - old) > 1 else ""
     if new > old:
         max_masters = 2 * (old + 1) - 1  # the most masters of which the next quorum is a majority
         joining = sorted(set(after) - set(before))[: max(1, max_masters - len(before))]
         return (
             f"first set mesos.quorum: {old + 1} with the masters {', '.join(before)}, bootstrap; then add "
-            f"{', '.join(joining) or 'the new masters'}, bootstrap again{again}"
+            f"{', '.join(joining) or 'the new masters'}, bootstrap again{and_so_on}"
         )
 
     max_masters = 2 * (old - 1) - 1  # the most masters of which the next, lower quorum is a majority
     leaving = sorted(set(before) - set(after))[: max(1, len(before) - max_masters)]
     return (
         f"first remove {', '.join(leaving) or 'masters'} with mesos.quorum: {old}, bootstrap; then set mesos.quorum: "
-        f"{old - 1}, bootstrap again{again}"
+        f"{old - 1}, bootstrap again{and_so_on}"
     )

@@ -31,7 +31,7 @@ SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
 """Maps the id of a refusal from another module to the id that this module uses for the same files."""
 
 
-def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
+def find_refusals(facts: Mapping[str, Facts], other_refusals: Iterable[Problem]) -> list[Problem]:
     """Return a refusal for each file, directory or port that belongs to another program.
 
     Identical refusals for several hosts are merged into one.
@@ -43,7 +43,7 @@ def find_refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> lis
     # Pairs of (refusal id, host name).
     already_refused = {
         (SAME_SUBJECT.get(refusal.id, refusal.id), name)
-        for refusal in earlier
+        for refusal in other_refusals
         if not refusal.may_be_accepted
         for name in refusal.hosts
     }

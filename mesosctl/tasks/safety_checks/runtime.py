@@ -18,7 +18,7 @@ from mesosctl.tasks.mesos.tarball import APACHE, BUNDLED, detect_runtime
 NAMES = {BUNDLED: "the bundled runtime", APACHE: "Apache Mesos"}
 
 
-def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
+def predict_runtime(cluster: Cluster, facts: Facts, program: str, current_runtime: str) -> str:
     """Return the runtime that a program on a host will have once the inventory is applied: `bundled` or `apache`.
 
     `program` is a name such as "mesos-master". The result is "" if the distribution is `preinstalled` and the host
@@ -32,7 +32,7 @@ def predict_runtime(cluster: Cluster, facts: Facts, program: str, present: str) 
         # `CURRENT` is the symlink to the release in use. If it already points to this tarball, nothing will change.
         is_installed = (CURRENT, cluster.distribution.sha256) in facts.releases
         if is_installed:
-            return present
+            return current_runtime
         return detect_runtime(cluster, cluster.distribution)
     return APACHE
 
@@ -45,8 +45,8 @@ def detect_marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> Marath
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return MarathonKind.BUNDLED
     mesos_facts = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
-    has_other = any(mesos.present.get("marathon") == APACHE for mesos in mesos_facts)
-    return MarathonKind.APACHE if has_other else MarathonKind.BUNDLED
+    has_apache_marathon = any(mesos.present.get("marathon") == APACHE for mesos in mesos_facts)
+    return MarathonKind.APACHE if has_apache_marathon else MarathonKind.BUNDLED
 
 
 def reads_registry_in_zookeeper(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:

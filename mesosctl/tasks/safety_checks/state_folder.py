@@ -80,8 +80,8 @@ def find_clusters_sharing_secrets(cluster: Cluster) -> Iterator[Problem]:
 
 def _find_shared_secrets(state: ClusterState, other: ClusterState) -> Iterator[tuple[str, str]]:
     """Yield (description, command that replaces the secret) for each kind of secret that is equal in both folders."""
-    authorities = read_lines_or_empty(state.authorities)
-    if authorities and authorities == read_lines_or_empty(other.authorities):
+    ca_certificates = read_lines_or_empty(state.authorities)
+    if ca_certificates and ca_certificates == read_lines_or_empty(other.authorities):
         yield "the same certificate authority and passwords", "`mesosctl secure --rotate`"
 
     own_ssh_keys = set(map(extract_key, read_lines_or_empty(state.node_public)))

@@ -189,10 +189,10 @@ def _check_data_move(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Pro
 
 def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to change a server's id. The server would forget its votes, and could vote twice."""
-    configured = find_configured_ensembles(cluster, facts)
+    configured_ensembles = find_configured_ensembles(cluster, facts)
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name in facts:
-            yield from _check_myid(cluster, host, facts[host.name], configured)
+            yield from _check_myid(cluster, host, facts[host.name], configured_ensembles)
 
     # A host's `myid` is unknown if the host is unreachable or has no such file. In that case, look up the host's
     # address in the servers' zoo.cfg, and compare that id with the inventory. zoo.cfg may list the host by its
@@ -201,10 +201,10 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
         bracket_ipv6(alias): host for host in cluster.with_role(Role.ZOOKEEPER) for alias in (host.entry, host.address)
     }
     reported: set[str] = set()
-    for ensemble in configured:
-        for number, peer in ensemble.items():
+    for ensemble in configured_ensembles:
+        for server_id, peer in ensemble.items():
             peer_host = hosts_by_address.get(peer.address)
-            if not peer_host or peer_host.zookeeper_id == number or peer_host.name in reported:
+            if not peer_host or peer_host.zookeeper_id == server_id or peer_host.name in reported:
                 continue
             if _get_myid(cluster, facts.get(peer_host.name)):
                 continue
@@ -213,13 +213,13 @@ def _check_server_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[
             yield Problem(
                 "zookeeper-id",
                 (peer_host.name,),
-                f"the ensemble knows {peer.address} as server {number}, the inventory says {peer_host.zookeeper_id}",
-                f"set zookeeper_id: {number}",
+                f"the ensemble knows {peer.address} as server {server_id}, the inventory says {peer_host.zookeeper_id}",
+                f"set zookeeper_id: {server_id}",
             )
 
 
 def _check_myid(
-    cluster: Cluster, host: Host, facts: Facts, configured: Sequence[Mapping[int, Peer]]
+    cluster: Cluster, host: Host, facts: Facts, configured_ensembles: Sequence[Mapping[int, Peer]]
 ) -> Iterator[Problem]:
     """Refuse a host whose file `myid` contradicts the inventory or zoo.cfg, and say which side to correct.
 
@@ -232,27 +232,32 @@ def _check_myid(
     path = f"{facts.zookeeper.data_dir or cluster.zookeeper.data_dir}/myid"
     addresses = {bracket_ipv6(host.entry), bracket_ipv6(host.address)}
     configured_ids = {
-        number for ensemble in configured for number, peer in ensemble.items() if peer.address in addresses
+        server_id
+        for ensemble in configured_ensembles
+        for server_id, peer in ensemble.items()
+        if peer.address in addresses
     }
-    is_declared = int(myid) == host.zookeeper_id
+    matches_inventory = int(myid) == host.zookeeper_id
 
     if len(configured_ids) == 1 and int(myid) not in configured_ids:
-        [expected] = configured_ids
+        [configured_id] = configured_ids
         # Advise correcting `myid` if the inventory agrees with zoo.cfg, or if the inventory has merely taken over the
         # wrong id. The latter happens in an inventory that lists its hosts by role (`has_lists`), which declares no
         # ids. Each host then gets the id from its `myid`, unless another server has that id.
-        is_adopted = cluster.origins.has_lists and not any(int(myid) in ensemble for ensemble in configured)
-        if expected == host.zookeeper_id or is_adopted:
+        is_id_taken_from_myid = cluster.origins.has_lists and not any(
+            int(myid) in ensemble for ensemble in configured_ensembles
+        )
+        if configured_id == host.zookeeper_id or is_id_taken_from_myid:
             yield Problem(
                 "zookeeper-id",
                 (host.name,),
-                f"its ZooKeeper has the id {myid} in {path}, but zoo.cfg gives its address the id {expected}",
-                f"write {expected} into {path} on that host, and run this again. If the machine is really another "
+                f"its ZooKeeper has the id {myid} in {path}, but zoo.cfg gives its address the id {configured_id}",
+                f"write {configured_id} into {path} on that host, and run this again. If the machine is really another "
                 "server, correct its address instead; if it is a clone of one, empty its ZooKeeper data directory",
             )
             return
 
-    if is_declared:
+    if matches_inventory:
         return
     if cluster.origins.has_lists:
         what = f"its ZooKeeper has the id {myid} in {path}, which belongs to another server of the ensemble"

@@ -76,7 +76,7 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
             )
             return
 
-        staying = [members[number] for number in old & new]
+        staying = [members[server_id] for server_id in old & new]
         emptied_hosts = [host for host in staying if host.name in facts and not is_set_up(cluster, facts[host.name])]
         do_others_serve = all(
             facts[host.name].zookeeper.mode in ("leader", "follower")
@@ -88,17 +88,17 @@ def _check_member_change(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterat
             return
 
 
-def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], lost: Sequence[str]) -> Problem:
+def _make_lost_data_refusal(cluster: Cluster, facts: Mapping[str, Facts], emptied: Sequence[str]) -> Problem:
     """Return the refusal for servers that have lost their data. They may join only an ensemble that has a leader."""
     # A special case has its own advice: no server is serving, and too few have kept their data to form a quorum.
     if survivors := minority.find_minority(cluster, facts):
         return survivors.to_problem(cluster)
 
-    others = ",".join(host.name for host in cluster.with_role(Role.ZOOKEEPER) if host.name not in lost)
+    others = ",".join(host.name for host in cluster.with_role(Role.ZOOKEEPER) if host.name not in emptied)
     return Problem(
         "zookeeper-data",
         (),
-        f"the data of {', '.join(lost)} is gone, and not all other servers are in the quorum: an election now could "
+        f"the data of {', '.join(emptied)} is gone, and not all other servers are in the quorum: an election now could "
         "lose committed data",
         f"bring the other servers back into the quorum first: `mesosctl start-cluster --limit {others}`, then run this "
         "again. If they cannot form one, `mesosctl doctor` says what to do",
@@ -249,16 +249,18 @@ def _check_joining_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
     previous_ensembles = list(find_previous_ensembles(cluster, facts))
 
     for server in (host_facts.zookeeper for host_facts in facts.values()):
-        old = previous_ensembles[0] if server.pending and previous_ensembles else set(server.peers)
-        joining = sorted(number for number in members.keys() - old if old and number < max(old))
+        running_ids = previous_ensembles[0] if server.pending and previous_ensembles else set(server.peers)
+        too_small_ids = sorted(
+            server_id for server_id in members.keys() - running_ids if running_ids and server_id < max(running_ids)
+        )
         is_running_3_4 = server.serves and server.version.startswith("3.4.")
-        if joining and len(old) > 1 and is_running_3_4:
+        if too_small_ids and len(running_ids) > 1 and is_running_3_4:
             yield Problem(
                 "zookeeper-id",
-                (members[joining[0]].name,),
-                f"ZooKeeper {server.version} would not accept it with the id {joining[0]}: "
+                (members[too_small_ids[0]].name,),
+                f"ZooKeeper {server.version} would not accept it with the id {too_small_ids[0]}: "
                 "the ensemble has larger ones",
-                f"set zookeeper_id: {max(old | members.keys()) + 1}",
+                f"set zookeeper_id: {max(running_ids | members.keys()) + 1}",
             )
             return
 

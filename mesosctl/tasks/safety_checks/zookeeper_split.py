@@ -42,18 +42,20 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     }
     # For each set of ids, how many servers have it in their zoo.cfg.
     server_counts = Counter(frozenset(host_facts.zookeeper.peers) for host_facts in with_data.values())
-    main = set(max(server_counts, key=lambda ensemble: (server_counts[ensemble], len(ensemble)), default=frozenset()))
+    main_ensemble = set(
+        max(server_counts, key=lambda ensemble: (server_counts[ensemble], len(ensemble)), default=frozenset())
+    )
 
     for name, (server_id, host_facts) in servers.items():
-        own = set(host_facts.zookeeper.peers) or {server_id}  # a standalone server is an ensemble of one
-        if server_id not in main or majorities_meet(own, main):
+        own_ensemble = set(host_facts.zookeeper.peers) or {server_id}  # a standalone server is an ensemble of one
+        if server_id not in main_ensemble or majorities_meet(own_ensemble, main_ensemble):
             continue
         # A standalone server without data has nothing that could replace the ensemble's data.
         if not host_facts.zookeeper.peers and name not in with_data:
             continue
 
-        has_majority = server_counts[frozenset(main)] >= majority(len(main))
-        own_ids, main_ids = _format_ids(own), _format_ids(main)
+        has_majority = server_counts[frozenset(main_ensemble)] >= majority(len(main_ensemble))
+        own_ids, main_ids = _format_ids(own_ensemble), _format_ids(main_ensemble)
         yield Problem(
             "zookeeper-members",
             (name,),

@@ -107,7 +107,7 @@ def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) ->
     own_acl_ids = set(map(_compute_acl_id, zookeeper_logins(cluster)))
     acl_ids_by_host = {host.name: facts[host.name].zookeeper.acl_ids for host in cluster.hosts if host.name in facts}
 
-    if locked := tuple(name for name, ids in acl_ids_by_host.items() if ids and own_acl_ids.isdisjoint(ids)):
+    if locked_out_hosts := tuple(name for name, ids in acl_ids_by_host.items() if ids and own_acl_ids.isdisjoint(ids)):
         advice = (
             "run `mesosctl state export FILE` on a machine that managed that cluster, and `mesosctl state import FILE` "
             "here; a backup can be imported too"
@@ -117,7 +117,7 @@ def _check_kept_data_accessible(cluster: Cluster, facts: Mapping[str, Facts]) ->
 
         yield Problem(
             "zookeeper-login",
-            locked,
+            locked_out_hosts,
             "ZooKeeper still has the data of an earlier installation, whose password this machine lacks. Mesos and "
             f"Marathon {_LOCKED_OUT}",
             f"to keep the apps, {advice}. To delete them and their volumes instead: mesosctl reset --data",

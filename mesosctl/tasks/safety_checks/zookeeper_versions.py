@@ -25,17 +25,19 @@ def _check_stalling_release(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
     Both the running release and the release that the inventory would install are checked. The defect needs servers that
     disagree about the members during a rolling restart. An ensemble that is entirely stopped is therefore safe.
     """
-    serving = [host for host in facts.values() if host.zookeeper.serves]
+    serving = [host_facts for host_facts in facts.values() if host_facts.zookeeper.serves]
     releases = [
-        release for host in serving for release in (host.zookeeper.version, versions.predict_version(cluster, host))
+        release
+        for host_facts in serving
+        for release in (host_facts.zookeeper.version, versions.predict_version(cluster, host_facts))
     ]
-    faulty = next(filter(versions.stalls_with_new_members, releases), "")
+    faulty_release = next(filter(versions.stalls_with_new_members, releases), "")
 
-    if faulty and members.plan_changes(cluster, facts):
+    if faulty_release and members.plan_changes(cluster, facts):
         yield Problem(
             "zookeeper-version",
             (),
-            f"with ZooKeeper {faulty}, a change of members can leave an ensemble that commits nothing "
+            f"with ZooKeeper {faulty_release}, a change of members can leave an ensemble that commits nothing "
             "(ZOOKEEPER-3829, fixed in 3.5.9 and 3.6.2)",
             "keep the current members, set zookeeper.tarball to a newer release and run `mesosctl upgrade`; then "
             "change the members",
