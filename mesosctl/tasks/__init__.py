@@ -1,17 +1,19 @@
 """The components that mesosctl sets up on hosts, and the stages in which it applies them.
 
-A component is a part of the stack, such as ZooKeeper, or a setting of every host, such as the proxy. It is a module
-with a pure function `resources(cluster, host, facts)`. That function returns the files, packages and services that the
-host should have, given what the host has reported about itself (`facts`), and contacts no host. A stage is a group of
-components that is finished on all hosts before the next stage begins.
+A component is a part of the stack, such as ZooKeeper, or a setting of every host, such as the proxy. Each component is
+a module with a pure function `resources(cluster, host, facts)`, where `facts` is what the host has reported about
+itself. The function returns the files, packages and services that the host should have. It never contacts a host.
 
-    from the install guide   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/
+A stage is a group of components. mesosctl finishes a stage on all hosts before it begins the next stage.
+
+This package contains:
+
+    the basic installation   proxy/, docker/, selinux.py, ssh/, mesos/, marathon/, zookeeper/ (docs/install-guide.md)
     further services         ingress/ (the load balancer), names/ (DNS names of apps), monitoring/
     further host settings    firewall/, network/, packages/, system/
     protection of data       safety_checks/, record/, identity.py, earlier_releases/
-
-`component.py`, `components.py`, `ports.py`, `status.py` and `sections/` describe the components. `optional_roles.py`
-leaves out the components that a host cannot run, and `common/` has their shared helpers.
+    data about the services  component.py, components.py, ports.py, status.py, sections/ (their inventory keys)
+    helpers                  common/, and optional_roles.py, which drops the roles that a host cannot run
 """
 
 from __future__ import annotations
@@ -52,13 +54,13 @@ class Effect(Enum):
 
 @frozen()
 class Stage:
-    """A group of components that are applied together, in this order. `module_of` finds their modules."""
+    """A group of components that are applied together, in the order listed. `module_of` finds a component's module."""
 
     name: str
     title: str
     components: tuple[str, ...]
     quorum_role: Role | None = None
-    """The role whose hosts form a quorum in this stage. They are restarted one at a time."""
+    """The role whose hosts form a quorum in this stage. Those hosts are restarted one at a time."""
     rolling_role: Role | None = None
     """A role whose hosts need no quorum, but are still restarted one at a time, with the leader last."""
     canary: bool = False
@@ -132,9 +134,10 @@ MODULES = {
     "zookeeper_package": "zookeeper.package",
     "zookeeper_service": "zookeeper.service",
 }
-"""The module of each component, relative to this package, unless it is named like the component.
+"""Maps a component's name to its module, relative to this package.
 
-The components' names cannot follow their modules, because Ansible playbooks use those names.
+A component that is missing here has a module of the same name. The components cannot simply be renamed after their
+modules, because Ansible playbooks refer to the components by name.
 """
 
 

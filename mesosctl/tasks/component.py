@@ -1,15 +1,15 @@
-"""`Component`, which describes a service that mesosctl manages, such as ZooKeeper, to all commands.
+"""Defines `Component`, the description of a service that mesosctl manages, such as ZooKeeper.
 
-Commands such as `status`, `logs` and `reset` (which uninstalls a cluster) loop over
-`mesosctl.tasks.components.COMPONENTS`, and have no code for any particular service. To add a service, write a module
-with a `Component`, its templates, and its checks for `mesosctl verify`. `tests/unit/components/test_components.py`
-reports what is still missing.
+Commands such as `status`, `logs` and `reset` (which uninstalls a cluster) have no code for any particular service. They
+loop over the descriptions in `mesosctl.tasks.components.COMPONENTS`. To add a service, write a module with a
+`Component`, its templates, and its checks for `mesosctl verify`. `tests/unit/components/test_components.py` reports
+what is still missing.
 
-A component's ports are in `mesosctl.tasks.ports` and its inventory keys in `mesosctl.tasks.sections`, so that an
-inventory can be validated without importing any component. The programs of the "bundled runtime", mesosctl's own Mesos
-and Marathon, are declared in `common/runtime_programs.py`.
+A component's ports are in `mesosctl.tasks.ports`, and its inventory keys are in `mesosctl.tasks.sections`. They are
+kept separate so that an inventory can be validated without importing any component.
 
-`Facts` are what a host has reported about itself. A `Resource` is one desired state on a host, such as a file.
+`Facts` are what a host has reported about itself. A `Resource` is one desired state on a host, such as a file or a
+package. `bootstrap` applies resources, and `reset` undoes them.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Folders:
     """Directories of a component on its hosts."""
 
     data: tuple[str, ...] = ()
-    """The folders with its data. They are deleted by `reset --data`, and otherwise kept."""
+    """The folders with the component's data. `reset` deletes them only with the option `--data`."""
     logs: tuple[str, ...] = ()
 
     @property
@@ -42,7 +42,7 @@ class Folders:
 class Entries:
     """Shell patterns for the files and subfolders that a service creates in its `Folders`.
 
-    Nothing else in those folders is ever deleted. The patterns are used as `Directory.entries`.
+    When mesosctl removes such a folder, it deletes only what matches these patterns, and keeps everything else.
     """
 
     data: tuple[str, ...] = ()
@@ -55,24 +55,27 @@ def _no_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 @frozen(kw_only=True)
 class Component:
-    """A service that runs on all hosts with a role. Most fields are functions, because they depend on the cluster."""
+    """A service that runs on all hosts with a certain role.
+
+    Most fields are functions, because their values depend on the cluster.
+    """
 
     role: Role
     service: str
     """The name of its systemd unit or init script."""
     program: RuntimeProgram | None = None
-    """The program of the bundled runtime that the service runs, or None if it runs other software."""
+    """The program of mesosctl's own ("bundled") runtime that the service runs, or None if it runs other software."""
     may_restart_unattended: bool = False
     """Whether the service may restart on all hosts at once, as happens when unattended upgrades replace a library."""
     title: str
     stage: str
-    """The stage of `bootstrap` that starts it."""
+    """The name of the `bootstrap` stage that starts the service."""
     group: str
-    """The name of its inventory group and of its role in Ansible."""
+    """The name of the service's group in an Ansible inventory, which is also the name of its Ansible role."""
     folders: Callable[[Cluster, Host], Folders]
     entries: Entries
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
-    """The folders in the host's current configuration, which may differ from those that the inventory declares."""
+    """The folders that the host's current configuration uses. The inventory may declare different folders."""
     memory_mb: Callable[[Cluster], int]
     """How much memory the service needs."""
     log: Callable[[Cluster], str]
@@ -82,25 +85,25 @@ class Component:
     probe: Probe
     """How `status` and `doctor` query the service and judge its health."""
     open_to_all: Callable[[Cluster, Host], str] = lambda cluster, host: ""
-    """What anyone who can connect to the service's client port may do without a password.
+    """Returns what anyone who can connect to the service's client port may do without a password.
 
     An example is "run commands as root". The text is empty if nothing can be changed without a password.
     """
     refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
-    """The reasons why a host cannot provide what the component needs. This is called for every host."""
+    """Returns the reasons why a host cannot provide what the component needs. This is called for every host."""
     removed_by: tuple[str, ...]
-    """The modules that remove the service from a host which has lost the role, by their names in `tasks.STAGES`.
+    """The modules that remove the service from a host that has lost the role, by their names in `tasks.STAGES`.
 
-    Ansible needs these names, because it no longer applies the component's own Ansible role to that host.
+    Ansible no longer applies the service's Ansible role to such a host, so it must run these modules separately.
     """
     rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
-    """What users lose by rolling back to a release of mesosctl that lacks this component.
+    """Returns what users lose by rolling back to a release of mesosctl that lacks this component.
 
     The text is empty if every release has the component.
     """
     leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _no_leftovers
-    """The files that earlier settings may have left on a host. `reset` removes them as well."""
+    """Returns the files that earlier settings may have left on a host. `reset` removes these files as well."""
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []
-    """Resources that `reset` undoes first, while all services still run."""
+    """Returns the resources that `reset` undoes first, while all services still run."""
     after_reset: Callable[[], list[Resource]] = list
-    """Resources that `reset` undoes last, once nothing needs them."""
+    """Returns the resources that `reset` undoes last, once nothing needs them."""

@@ -20,7 +20,10 @@ COMPONENTS: tuple[Component, ...] = (ZOOKEEPER, MASTER, NAMES, AGENT, MARATHON, 
 
 
 def find_open_ports(cluster: Cluster) -> dict[str, list[Port]]:
-    """Return the ports that accept changes without a password, grouped by what anyone could do through them."""
+    """Return the ports that accept changes without a password.
+
+    They are grouped by what anyone could do through them, such as "run commands as root".
+    """
     ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
         for host in cluster.with_role(component.role):
@@ -37,10 +40,10 @@ def list_components(host: Host) -> tuple[Component, ...]:
 
 
 def list_removal_modules(host: Host) -> list[str]:
-    """Return the names of the modules that remove the components which a host does not have.
+    """Return the names of the modules that Ansible must run to remove unwanted services from a host.
 
-    A module that also belongs to one of the host's own components is left out, because it has already been applied as a
-    part of that component.
+    A service is unwanted if the host does not have its role. Some modules serve several components. Such a module is
+    left out if it also belongs to a component that the host does have, because Ansible has then run it already.
     """
     modules_by_role = {component.role: component.removed_by for component in COMPONENTS}
     already_applied = {name for component in list_components(host) for name in component.removed_by}

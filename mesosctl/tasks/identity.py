@@ -1,11 +1,13 @@
 """Writes the file on each host that says which cluster the host belongs to.
 
-This "record" has the cluster's name and id, the addresses of its "servers" (the hosts that run ZooKeeper or a master),
-and the host's own addresses. `safety_checks.identity` reads it, and refuses a host that belongs to another cluster.
-`Facts` are what a host has reported about itself, including its current record.
+This file is the host's "record". It has the cluster's name and id, the host's own addresses, and the addresses of the
+cluster's "servers" (the hosts that run ZooKeeper or a master). `safety_checks.identity` reads the record, and refuses a
+host that belongs to another cluster. `Facts` are what a host has reported about itself, including its current record.
 
-The file is deliberately not in the host's manifest of managed files. An earlier release of mesosctl does not know the
-file, but its `mesosctl reset` still deletes it, together with mesosctl's state folder.
+The file is written by a shell command, which deliberately keeps it out of the host's manifest of managed files.
+`mesosctl reset` deletes the state folder, where the file lies, only if the manifest lists no more files. An older
+release of mesosctl does not know this file. Without an entry in the manifest, its `reset` still deletes the file
+together with the folder.
 """
 
 from __future__ import annotations
@@ -26,13 +28,13 @@ TITLE = "Identity"
 PATH = f"{STATE_DIR}/cluster"
 RESOURCE_NAME = "record of the cluster"
 SERVER_ROLES = frozenset({Role.ZOOKEEPER, Role.MASTER})
-"""The roles of the hosts that define a cluster. Two hosts belong to the same cluster if they use a common server."""
+"""The roles of the cluster's servers. Two hosts belong to the same cluster if their records share a server."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return a command that writes the host's record, or nothing if the facts show that the record is up to date.
 
-    Returning the command in any case would cost an extra process on the host in every run, just for its check.
+    The command has a check of its own, but running that check would cost an extra process on the host in every run.
     """
     record = record_of(cluster, host, facts)
     if record == facts.identity.record:
@@ -60,22 +62,24 @@ def _format_lines(record: ClusterRecord) -> Iterator[str]:
 
 
 def make_reset_resource() -> Resource:
-    """Return the resource that `reset` reverts in order to delete the record. It is never applied."""
+    """Return a resource whose `revert` deletes the record. `mesosctl reset` reverts it, and nothing ever applies it."""
     return Command(name=RESOURCE_NAME, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
 
 
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """Return the record that a host should have.
 
-    The record keeps the host's former addresses, because other hosts that missed a change of address still use them.
+    The record keeps the host's former addresses. Another host may have missed a change of address, and still refer to
+    this host by a former address.
     """
     # `host.entry` is the name or address under which the inventory lists the host.
     addresses = tuple(sorted({host.address, host.entry, *own_addresses(facts)}))
-    # Only servers store which ids the ZooKeeper servers have been given.
+    # Only the servers' records list the ids that have been assigned to the ZooKeeper servers.
     zookeeper_ids = cluster.origins.learned.zookeeper if host.roles & SERVER_ROLES else ZooKeeperIds()
 
-    # `cluster.record` is another record, which the servers keep about the whole cluster. Its id is final only once a
-    # server has stored it, so that it has a revision. Until then, the host keeps the id that it has.
+    # `cluster.record` is not this file. It is the description of the whole cluster that the servers store, and it has
+    # the cluster's id. That id is final only after a server has stored the description, which then has a `revision`.
+    # Until that happens, the host keeps its current id.
     own_id = facts.identity.record.id if facts.identity.record else ""
     cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
     return ClusterRecord(
@@ -89,7 +93,10 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
 
 
 def own_addresses(facts: Facts) -> set[str]:
-    """Return the addresses that a host has had, from its record, or else from the configuration of its services."""
+    """Return a host's current and former addresses from its record.
+
+    If the host has no record, return the addresses in the configuration of its ZooKeeper, master and agent.
+    """
     if facts.identity.record:
         return set(facts.identity.record.addresses)
 

@@ -1,11 +1,11 @@
 """Removes from each host the optional roles that its operating system cannot run.
 
 A role is optional if the inventory lists it in `optional_roles`, or if the host has it only by default. For example,
-agents get the role `names`, which serves the DNS names of apps. All optional roles need HAProxy. Any other role that a
-host cannot run is refused by a safety check.
+agents get the role `names` by default, which serves the DNS names of apps. All optional roles need HAProxy. If a host
+cannot run a role that is not optional, a safety check refuses the run instead.
 
-This is one step of `resolve_cluster`. It decides from the "facts" that the hosts have reported about themselves. Such
-results are kept between runs, as the cluster's "learned" values.
+This module is one step of `resolve_cluster`, which completes the inventory with the "facts" that the hosts report about
+themselves. The dropped roles are remembered between runs, in `cluster.origins.learned`.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ _OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL
 
 
 def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster without the optional roles that their hosts cannot run, and with a note about each.
+    """Return the cluster without the optional roles that their hosts cannot run, and record why each was dropped.
 
-    For a host without facts, the result of the last run that reached it is kept.
+    A host that this run has not reached has no facts. For such a host, the decision of an earlier run is kept.
     """
     previously_learned = cluster.origins.learned
     unsupported: list[Unsupported] = []
@@ -50,8 +50,9 @@ def _explain_lack_of_support(cluster: Cluster, role: Role, facts: Facts) -> str:
     if not can_run_haproxy(facts):
         return _OLD_SYSTEM
 
-    # A conflict of networks drops the role `names` only where its service is not set up yet and has the default
-    # network. Once the service runs, tasks may depend on it, so a later conflict is refused by a safety check instead.
+    # The role `names` needs a network for virtual IPs, which may conflict with a network of the host. Such a conflict
+    # drops the role only if the service is not set up yet, and the inventory uses the default network. Once the service
+    # runs, tasks may depend on it, so a later conflict makes a safety check refuse the run instead.
     has_default_network = cluster.names.network == Names().network
     may_drop_names = names.SERVICE not in facts.enabled and has_default_network
     if role is Role.NAMES and may_drop_names:

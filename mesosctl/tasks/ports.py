@@ -1,4 +1,4 @@
-"""Lists the network ports of a cluster: those on which each host listens, and which hosts connect to them.
+"""Lists the network ports that each host of a cluster listens on, and which hosts connect to those ports.
 
 Firewall rules, connectivity checks and the inventory's check for clashing ports are derived from these lists. The role
 `ingress` is the cluster's load balancer, and the role `names` serves the DNS names of apps on the agents.
@@ -39,13 +39,13 @@ class Port:
     what: str
     """How messages refer to the port, such as `ZooKeeper's clients`."""
     path: KeyPath
-    """The key of the inventory that sets it."""
+    """The inventory key that sets the port."""
     program: str
-    """The service that listens there."""
+    """The service that listens on the port."""
     callers: frozenset[Role] = frozenset()
-    """The roles of the hosts that connect to it."""
+    """The roles of the hosts that connect to the port."""
     for_users: bool = False
-    """Whether machines outside the cluster connect to it too."""
+    """Whether machines outside the cluster connect to the port too."""
     last: int = 0
     """For a range, its last port. The first is `number`."""
 
@@ -57,7 +57,7 @@ class Port:
 
 @once_per_cluster
 def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
-    """Return the ports on which the hosts with a role listen. The first is the one for clients."""
+    """Return the ports that the hosts with a role listen on. The port for clients comes first."""
     match role:
         case Role.ZOOKEEPER:
             return tuple(_list_zookeeper_ports(cluster))
@@ -89,12 +89,12 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
             )
         case Role.MARATHON:
             number = cluster.marathon.client_port
-            # Clients use Marathon's plain port, or else the port in its flag `https_port`.
+            # Clients use Marathon's plain HTTP port or, with TLS, the port in its flag `https_port`.
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
             # Marathons connect to each other, because followers forward requests to the leader.
             callers = _MONITORING | {Role.MARATHON, Role.INGRESS}
             if cluster.with_role(Role.NAMES):
-                # The names service on the agents follows Marathon's apps.
+                # The names service runs on the agents, and fetches the apps from Marathon.
                 callers |= {Role.AGENT}
             return (
                 Port(number, "Marathon", path=("marathon", *key), program="marathon", callers=callers, for_users=True),
@@ -114,14 +114,14 @@ def list_role_ports(cluster: DeclaredCluster, role: Role) -> tuple[Port, ...]:
                 ),
             )
         case Role.NAMES:
-            # The names service listens only on addresses of its own, which no other host can reach.
+            # The names service listens only on host-local addresses, which no other host can reach.
             return ()
         case Role.MONITORING:
             return tuple(_list_monitoring_ports(cluster))
 
 
 def _list_monitoring_ports(cluster: DeclaredCluster) -> Iterator[Port]:
-    """Yield the port of Prometheus, and those of Alertmanager if any alerts are to be sent."""
+    """Yield Prometheus' port. If the inventory has receivers for alerts, also yield Alertmanager's ports."""
     settings = cluster.settings(Monitoring)
     yield Port(
         settings.port, "Prometheus", path=("monitoring", "port"), program="mesos-prometheus", callers=_MONITORING
@@ -178,7 +178,7 @@ def is_port(text: str) -> bool:
 def list_listening_ports(cluster: DeclaredCluster, host: Host) -> Iterator[Port]:
     """Yield the ports on which a host's services will listen.
 
-    These include the port of sshd, because the start scripts from the install guide use SSH between the hosts.
+    These include the port of sshd, because Mesos' cluster start scripts on a master log in to the other hosts.
     """
     yield Port(host.sshd_port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
@@ -203,7 +203,7 @@ def list_task_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
 
 
 def list_service_ports(cluster: Cluster, host: Host) -> Iterator[Port]:
-    """Yield the ranges of service ports at which a host's ingress serves apps."""
+    """Yield the ranges of service ports, which the ingress on this host forwards to apps."""
     if not host.has(Role.INGRESS):
         return
     for first, last in cluster.settings(Ingress).ranges:
@@ -226,8 +226,8 @@ def list_outgoing_connections(cluster: Cluster, host: Host) -> Iterator[tuple[Ho
 def _list_ports_called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
     """Return (host, port) for each port in the cluster that hosts with these roles connect to.
 
-    The result is cached for each set of roles. Agents do not connect to each other, so the result for an agent stays
-    short in a large cluster.
+    The result is cached for each set of roles, so all agents share one list. That list stays short even in a large
+    cluster, because agents do not connect to each other.
     """
     return tuple(
         (host, port) for host in cluster.hosts for port in list_incoming_ports(cluster, host) if port.callers & roles

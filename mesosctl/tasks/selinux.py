@@ -1,14 +1,18 @@
-"""Sets a host's SELinux mode, both now and for the next boot, as the inventory's key `selinux` says.
+"""Sets a host's SELinux mode, both now and for the next boot, according to the inventory's key `selinux`.
 
-This is the chapter "Selinux" of the install guide. It never reboots a host, and leaves hosts without SELinux alone.
-setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration file takes effect at the next
-boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see selinux(8)).
+The module never reboots a host, and leaves hosts without SELinux alone. It implements the chapter "Selinux" of
+docs/install-guide.md.
+
+There are three mechanisms. setenforce(8) changes only the running mode, and cannot disable SELinux. The configuration
+file takes effect at the next boot. From RHEL 9 on, only the kernel argument `selinux=0` disables SELinux (see
+selinux(8)).
 
 If the inventory sets no mode, the default is `permissive`. That default only serves to stop SELinux from blocking the
 services, so it does not turn on a disabled SELinux.
 
 Files that are written while SELinux is disabled have no label, and in enforcing mode programs may not read them. If
-such a host booted directly into enforcing mode, nobody could log in. So it first boots into permissive mode.
+such a host booted directly into enforcing mode, nobody could log in. So mesosctl makes the host boot into permissive
+mode first, and a later run switches it to enforcing mode.
 
 `facts.selinux` is the host's running mode, and `facts.selinux_config` is the mode in its configuration file.
 """
@@ -35,7 +39,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if is_left_alone(cluster, facts):
         return []
     if _stays_disabled(cluster, facts.selinux_config):
-        # SELinux is on now, but somebody has disabled it from the next boot on.
+        # SELinux is on now, but somebody has disabled it for the next boot. Keep that, and change only the running
+        # mode.
         return [_set_running_mode(mode)]
 
     wants_disabled = mode is SelinuxMode.DISABLED
@@ -59,16 +64,19 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def is_left_alone(cluster: Cluster, facts: Facts) -> bool:
-    """Return whether mesosctl changes nothing about SELinux on a host: it is absent, unmanaged or stays disabled."""
+    """Return whether mesosctl changes nothing about SELinux on a host.
+
+    That is the case if SELinux is absent, if the inventory says `unmanaged`, or if SELinux is disabled and stays so.
+    """
     is_managed = cluster.selinux is not SelinuxMode.UNMANAGED and facts.selinux != "absent"
     return not is_managed or _stays_disabled(cluster, facts.selinux)
 
 
 def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the `SELINUX=` line for `mesosctl reset` to undo, if `resources` no longer includes that line.
+    """Return the `SELINUX=` line of the configuration file as a resource, if `resources` does not include it.
 
-    `reset` uninstalls a cluster by undoing resources, and an earlier run may have changed this line. Undoing it
-    restores the original value that was saved on the host at that time.
+    `mesosctl reset` uninstalls a cluster by undoing its resources. An earlier run with other settings may have changed
+    this line, so `reset` must still undo it. Undoing restores the original value, which that run saved on the host.
     """
     is_still_set = any(isinstance(item, SettingLine) for item in resources(cluster, host, facts))
     if is_still_set or not facts.selinux_config:
@@ -77,7 +85,7 @@ def leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _stays_disabled(cluster: Cluster, present_mode: str) -> bool:
-    """Return whether SELinux is disabled and the inventory sets no mode. Only an explicit mode turns it on."""
+    """Return whether SELinux is disabled and the inventory sets no mode. Only an explicit mode turns SELinux on."""
     return cluster.origins.omits_selinux and present_mode == SelinuxMode.DISABLED
 
 
@@ -91,8 +99,8 @@ def _set_running_mode(mode: SelinuxMode) -> Command:
         refuse = f"echo {sh(f'files have no label: {LABEL_ALL}, then reboot')}; false"
         apply = f"case $(stat -c %C {CONFIG}) in *:unlabeled_t*) {refuse} ;; *) {apply} ;; esac"
 
-    # `revert` sets the mode of the configuration file. Resources are undone in reverse order, so when `revert` runs,
-    # that file has the host's original mode again.
+    # `revert` switches the running mode to the mode in the configuration file. Resources are undone in reverse order,
+    # so that file already has the host's original mode again when `revert` runs.
     configured_mode = f"$(sed -n 's/^SELINUX=//p' {CONFIG})"
     return Command(
         name=f"SELinux {mode.value} now",

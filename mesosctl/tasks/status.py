@@ -1,11 +1,12 @@
-"""The types through which each component, such as ZooKeeper, takes part in `mesosctl status` and `doctor`.
+"""The types through which each component, such as ZooKeeper, takes part in `mesosctl status` and `mesosctl doctor`.
 
-A component provides a `Probe`, whose functions lead through these steps:
+A component provides a `Probe`, which has the functions for these steps:
 
-1. Shell commands run on each host that has the component.
-2. Their output is parsed into a `Standing`, which is what the service on that host says about itself.
-3. The standings of all hosts are combined into the component's `Health` in the whole cluster.
-4. The health is shown as a `Description`, which is one line of the summary.
+1. `Probe.ask` returns shell commands, which mesosctl runs on each host that has the component.
+2. `Probe.read` parses their output into a `Standing`: what the service on that host reports about itself, such as
+   whether it is the leader.
+3. `Probe.judge` combines the standings of all hosts into the component's `Health` in the whole cluster.
+4. `Health.describe` returns a `Description`, which is one line of the summary.
 """
 
 from __future__ import annotations
@@ -70,7 +71,7 @@ class Health(Protocol):
     def healthy(self) -> bool: ...
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the line for the summary of `status`. `unasked` are the hosts that did not respond."""
+        """Return the line for the summary of `status`. `unasked` has the hosts that could not be queried."""
 
 
 @frozen()
@@ -83,13 +84,13 @@ class Description:
     level: str = "good"
     """`good`, `warning` or `bad`."""
     missing: tuple[str, ...] = ()
-    """The members that do not take part in the service, or did not respond."""
+    """The hosts that should take part in the service but do not, or that did not respond."""
     trouble: str = ""
     """What is wrong, reduced to the fact that matters most to users."""
 
     @classmethod
     def from_health(cls, healthy: bool, *details: str, missing: tuple[str, ...], trouble: str = "") -> Description:
-        """Return the description of a service that works: "healthy" with all its members, or else "degraded"."""
+        """Describe a service that works: as "healthy" if `healthy` is true, and otherwise as "degraded"."""
         verdict, level = ("healthy", "good") if healthy else ("degraded", "warning")
         return cls(verdict, details, level, missing, trouble)
 
@@ -117,20 +118,20 @@ class HostStatus:
     host: str
     services: tuple[ServiceState, ...] = ()
     standings: Mapping[Role, Standing] = field(default_factory=dict)
-    """What each of its services reports about itself."""
+    """What each of the host's services reports about itself."""
     release: str = ""
     """The release of Mesos that is installed, `VERSION-BUILD`; "" if mesosctl has installed none."""
     version: str = ""
-    """The version of that release. For the bundled runtime, this is the version of mesosctl."""
+    """The version of that release. If the host runs mesosctl's own Mesos, this is the version of mesosctl."""
     former_version: str = ""
     """The version that `rollback` would restore, "" if there is no upgrade to undo."""
     upgrading: bool = False
-    """Whether an upgrade or a rollback has begun here, and is not marked as complete."""
+    """Whether an upgrade or a rollback has begun on this host, and is not marked as complete."""
     awaiting_restart: tuple[str, ...] = ()
     """The services whose programs or configuration have changed since mesosctl last started them."""
     failure: HostFailure | None = None
     problems: tuple[Problem, ...] = ()
-    """Problems that stop its services now or soon, such as full disks, stopped processes and crash loops."""
+    """Problems that stop the host's services now or soon, such as full disks, stopped processes and crash loops."""
     certificates: tuple[Expiry, ...] = ()
     disks: Mapping[str, DiskSpace] = field(default_factory=dict)
     """The file systems that the cluster writes to, by their mount points."""
@@ -145,33 +146,37 @@ class Probe:
     key: str
     """The key of a host's `Standing` in the JSON document of `status`."""
     summary_key: str = ""
-    """The key of the component's `Health` in that document, or "" if it has none."""
+    """The key of the component's `Health` in the JSON document, or "" if the document does not include it."""
     ask: Callable[[Cluster, Host], str]
     """Returns the shell commands to run on a host.
 
-    They may call two shell functions of the script around them (see inspection/status.sh): `tell` prints a value under
-    a key, and `metrics` prints selected metrics of a JSON object.
+    The commands become part of the script inspection/status.sh, and may call two of its shell functions. `tell` prints
+    a value under a key, and `metrics` prints selected metrics of a JSON object.
     """
     read: Callable[[PrintedValues], Standing]
-    """Parses what those commands have printed."""
+    """Parses the output of the commands from `ask`."""
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
-    """Returns the component's health in the cluster, or None if some of its hosts have no status in the sequence."""
+    """Returns the component's health in the cluster. It returns None unless it is given the status of every host of the
+    component.
+    """
     is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
-    """Whether a bad `Health` only results from another component's bad health. `doctor` does not report it then.
+    """Returns whether a bad `Health` is only a consequence of another component's bad health.
 
-    The arguments are this component's health, and the health of all components.
+    `doctor` does not report such a consequence. The arguments are this component's health, and the health of all
+    components.
     """
     is_at_fault: Callable[[Any], bool] = lambda standing: True
-    """Whether a host with this `Standing` contributes to a bad `Health`.
+    """Returns whether a host with this `Standing` contributes to a bad `Health`.
 
-    By default every host does, which is right for the members of a quorum.
+    By default every host counts as contributing, which is right for the members of a quorum.
     """
     fix: Callable[[Any], str] = lambda health: ""
-    """What `doctor` advises for a bad `Health`. If this is "", it advises reading the log and restarting the
-    service.
+    """Returns the advice of `doctor` for a bad `Health`.
+
+    If the result is "", `doctor` advises reading the log and restarting the service.
     """
     problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()
-    """The problems that a `Standing` shows in a running service. The caller fills in the host."""
+    """Returns the problems that a `Standing` reveals in a running service. The caller adds the host to each problem."""
     document: Callable[[Any], Any] = asdict
     """Converts a `Standing` to JSON."""
     summary_document: Callable[[Any], Any] = asdict
@@ -179,7 +184,10 @@ class Probe:
 
 
 def select_role_statuses(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:
-    """Return the statuses of all hosts with a role, by name. Return nothing if any of them is missing from `hosts`."""
+    """Return the statuses of all hosts with a role, by name.
+
+    Return an empty dict if `hosts` lacks the status of any such host.
+    """
     statuses = {status.host: status for status in hosts}
     names = [host.name for host in cluster.with_role(role)]
     return {name: statuses[name] for name in names} if all(name in statuses for name in names) else {}
@@ -197,7 +205,7 @@ class Members:
 
 
 def classify_members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
-    """Sort the hosts of a service into leaders, followers and missing ones, by their own reports."""
+    """Classify the hosts of a service as leaders, followers or missing, according to what each host reports."""
     standings = {name: host.standings.get(role) for name, host in hosts.items()}
     states = {name: standing.state if standing else RoleState.NONE for name, standing in standings.items()}
     return Members(
@@ -210,7 +218,8 @@ def classify_members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
 def describe_leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> Description:
     """Describe a service without a known leader.
 
-    If one of the `missing` members did not respond (`unasked`), it may be the leader, so the verdict is "unknown".
+    `unasked` has the hosts that could not be queried. If a `missing` host is among them, that host may be the leader,
+    so the state is "unknown".
     """
     if unasked.isdisjoint(missing):
         return Description("no leader", level="bad")
@@ -220,8 +229,7 @@ def describe_leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> De
 def describe_followers(followers: int, others: int, word: str) -> str:
     """Return how many of a leader's peers work, such as `2 followers` or `1 of 2 followers`.
 
-    `others` is the number of peers, `followers` the number of those that work, and `word` is what they are called. If
-    the leader has no peers, return `no redundancy`.
+    `noun` is the word for a peer, such as "follower". If the leader has no peers, return `no redundancy`.
     """
     if not others:
         return "no redundancy"

@@ -1,11 +1,11 @@
-"""Helpers that several components (the modules that compute a host's files and services) share.
+"""Helpers for the components, which are the modules that compute a host's files and services.
 
 Nothing in this folder imports a component. This module has the small helpers: for users, for host names and for
 ZooKeeper's URL.
 
-A host's `entry` is the name or address under which the inventory lists it, which may work only from the machine that
-runs mesosctl. Its `address` is what the other hosts connect to. Its `place` says how that address was found, and is
-None if the address is the entry itself.
+A host can have two addresses. `host.entry` is the name or address under which the inventory lists the host, and it may
+work only from the machine that runs mesosctl. `host.address` is what the other hosts connect to. `host.place` says how
+mesosctl found `host.address`, and is None if it simply took the entry.
 """
 
 from __future__ import annotations
@@ -32,7 +32,10 @@ class User:
 
 
 def user_of(facts: Facts, name: str) -> User:
-    """Return a user with the home and the group that the host reports, or with the usual ones for a missing user."""
+    """Return a user with the home and the group that the host reports in `facts`.
+
+    If the user does not exist yet, assume the usual home and a group of the same name.
+    """
     home = "/root" if name == "root" else f"/home/{name}"
     return User(name, facts.homes.get(name, home), facts.groups.get(name, name))
 
@@ -53,8 +56,8 @@ def configuration_directory(cluster: Cluster) -> str:
 def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
     """Return the name under which a host's agent registers with the master.
 
-    Unless the flag `hostname` sets the name, it must be one that the other hosts can resolve. If mesosctl writes the
-    hosts' names into /etc/hosts (`hosts_file`), that is the host's name in the inventory.
+    The agent's flag `hostname` takes precedence. Otherwise, choose a name or address that the other hosts can use. If
+    mesosctl writes the hosts' names into /etc/hosts (`hosts_file`), the host's name in the inventory normally works.
     """
     if hostname_flag := cluster.agent(host).flags.get("hostname"):
         return hostname_flag
@@ -69,9 +72,10 @@ def is_in_dns(host: Host) -> bool:
 
 
 def is_named_after_foreign_address(host: Host) -> bool:
-    """Return whether a host's name is a public or loopback address that is used only for SSH.
+    """Return whether a host's name in the inventory is an address that works only for SSH.
 
-    The machine that runs mesosctl reaches the host at that address, but the other hosts do not.
+    Examples are a public address and a loopback address. The machine that runs mesosctl reaches the host at that
+    address, but the other hosts do not.
     """
     if not host.place or is_in_dns(host) or host.name == host.address:
         return False
@@ -96,7 +100,7 @@ def zookeeper_url(cluster: Cluster, path: str, *, login: bool = True) -> str:
 def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
     """Return the ZooKeeper credentials that own the data of Mesos and Marathon, each as `user:password`.
 
-    The first one is currently in use. There are others only while the password is being replaced.
+    The credentials that are in use come first. There are more only while the password is being replaced.
     """
     zookeeper = cluster.zookeeper
     logins = (zookeeper.credentials, *zookeeper.other_logins) if zookeeper.credentials else ()
@@ -104,7 +108,7 @@ def zookeeper_logins(cluster: DeclaredCluster) -> tuple[str, ...]:
 
 
 def has_generated_credentials(cluster: Cluster) -> bool:
-    """Return whether the ZooKeeper credentials are those that mesosctl generated for a secured cluster."""
+    """Return whether mesosctl generated the ZooKeeper credentials itself, as it does for a secured cluster."""
     login = cluster.zookeeper.credentials
     # The vault holds the generated certificates and passwords.
     return bool(login and cluster.vault and login.password.value == cluster.vault.zookeeper)

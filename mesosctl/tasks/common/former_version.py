@@ -1,10 +1,12 @@
 """Saves a host's files before an upgrade changes them, so that a rollback can restore them.
 
-A program refuses the flags and units of a later version, so programs and configuration must be restored together. An
-upgrade therefore copies each file to /var/lib/mesosctl/former before it first changes it.
+An older program may refuse the flags and systemd units that were written for a newer version. So a rollback must
+restore the configuration together with the programs. For that, an upgrade copies each file to /var/lib/mesosctl/former
+before changing the file for the first time.
 
-A `Resource` is one desired state on a host, such as a file. Its `notify` lists the services that restart if it changes.
-The functions here return `Command` resources, which run the shell functions of `former_version.sh` on the host.
+A `Resource` is one desired state on a host, such as a file. Its `notify` lists the services that restart if the
+resource changes. The functions here return `Command` resources, which run the shell functions of `former_version.sh` on
+the host.
 """
 
 from __future__ import annotations
@@ -29,10 +31,10 @@ def kept_copy(path: str) -> str:
 
 
 def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Mapping[str, str]) -> Command:
-    """Return the command that saves the files which these resources would change, unless they are saved already.
+    """Return a command that saves the files which these resources would change, unless they are saved already.
 
-    It also records the services that each file notifies, and `packages`, which has the current version of each package
-    that will change.
+    The command also records which services must restart when each file is restored. And it records `packages`, which
+    maps each package that the upgrade will change to its current version.
     """
     services_by_path: dict[str, str] = {}
     for resource in resources:
@@ -40,7 +42,7 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
             continue
         if isinstance(resource, Archive) and not _replaces_other_archive(resource, facts):
             continue
-        # `apt-lists` is no service. It asks for a refresh of the package lists.
+        # `apt-lists` is not a service. In `notify`, it asks for a refresh of the package lists.
         services = [name for name in resource.notify if name != "apt-lists"]
         services_by_path.setdefault(resource.path, ",".join(services) or NO_SERVICE)
 
@@ -51,15 +53,16 @@ def make_save_command(resources: Iterable[Resource], facts: Facts, packages: Map
 
 
 def _replaces_other_archive(archive: Archive, facts: Facts) -> bool:
-    """Return whether an archive would replace a different one that is unpacked at the same path."""
+    """Return whether the host has a different archive unpacked at this archive's path."""
     # `facts.releases` has the path and the checksum of each archive that is unpacked on the host.
     return any(path == archive.path and sha256 != archive.sha256 for path, sha256 in facts.releases)
 
 
 def make_restore_commands(services: Sequence[str]) -> list[Command]:
-    """Return the commands that restore the saved files: one for each service, and one for the files of no service.
+    """Return the commands that restore the saved files.
 
-    A service restarts if any of its files is restored.
+    There is a command for each service, and a last command for the files that belong to no service. A service restarts
+    if any of its files is restored.
     """
     script = _load_script()
 
@@ -75,7 +78,8 @@ def make_restore_commands(services: Sequence[str]) -> list[Command]:
 def make_discard_command() -> Command:
     """Return the command that deletes the saved files.
 
-    It deletes the list of saved files first. If it is then interrupted, the remaining files no longer count as saved.
+    The command deletes the list of saved files first. So if it is interrupted, a rollback cannot mistake the remaining
+    files for a complete backup.
     """
     return Command(
         name="removal of the files kept for a rollback",

@@ -15,10 +15,10 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.templates.filters import sh
 
 TLS_CLIENT = "SSL_CERT_FILE=/dev/null openssl s_client -quiet -connect"
-"""A command that opens a TLS connection to the endpoint that follows it.
+"""A command that opens a TLS connection. The caller appends the `host:port`.
 
-It verifies no certificate. Without the empty SSL_CERT_FILE, openssl would nevertheless load the system's CAs, which
-takes most of its time.
+The command verifies no certificate, but openssl would still spend most of its time on loading the system's CAs. The
+empty SSL_CERT_FILE prevents that.
 """
 
 
@@ -30,7 +30,8 @@ def make_request_command(
     `credential` is bash code that sets `$head` to a header line, such as the result of `make_basic_auth_command`. The
     header's content then appears on no command line. `body` is JSON on one line, and makes the request a POST.
     """
-    # printf puts the shell's `$head` in place of the `%s` among the headers.
+    # With a credential, the request's format gets a `%s` among the headers, and printf gets `$head` as the argument for
+    # it.
     headers_format, credential_argument = ("%s", ' "$head"') if credential else ("", "")
     request = f"printf 'GET {path} HTTP/1.0\\r\\n{headers_format}\\r\\n'{credential_argument}"
     if body:
@@ -55,7 +56,7 @@ def pack_output(command: str) -> str:
 
 
 def unpack_json_object(word: str) -> dict[str, Any]:
-    """Return the JSON object in a response from `pack_output`, or an empty one if it is missing or cut off."""
+    """Return the JSON object in a response from `pack_output`, or an empty dict if the object is missing or cut off."""
     try:
         text = gzip.decompress(base64.b64decode(word)).decode()
         return dict(json.loads(text[text.index("{") :]))
@@ -76,6 +77,6 @@ def unpack_ok_response(word: str) -> object:
 def make_basic_auth_command(credential: str) -> str:
     """Return bash code that sets `$head` to an `Authorization: Basic` header.
 
-    `credential` is a bash word that expands to `user:password`.
+    `user_and_password` is a bash word that expands to `user:password`.
     """
     return rf"""head="Authorization: Basic $(printf %s {credential} | base64 -w 0)"$'\r\n'"""

@@ -1,11 +1,13 @@
-"""Formats the names and addresses that hosts must reach without the HTTP proxy, in the syntax of each tool.
+"""Formats the list of names and addresses that bypass the HTTP proxy, in the syntax of each tool.
 
-They come from the inventory's `proxy.no_proxy`, which has hosts, domains and networks, and from the cluster's own hosts
-("nodes"). `cluster.names.network` is the network of the apps' virtual IPs.
+The inventory's `proxy.no_proxy` lists hosts, domains and networks. mesosctl adds the cluster's own hosts ("nodes"). For
+shells and tasks it also adds the clouds' metadata services, the DNS zones of apps, and the network of the apps' virtual
+IPs (`cluster.names.network`).
 
 The tools differ, as measured with curl 7.88, wget 1.21, Python 3.11 and Java 17. In curl, wget and Go, a name also
 matches its subdomains, but older tools need a leading dot for that. Only curl, requests and Go understand networks, so
-the nodes' addresses are listed one by one for all other tools. Java supports `*` at either end, and no networks.
+the nodes' addresses are listed one by one for all other tools. Java supports `*` at either end of a name, but no
+networks.
 """
 
 from __future__ import annotations
@@ -22,17 +24,18 @@ from mesosctl.support.addresses import is_address
 from mesosctl.support.text import bracket_ipv6
 
 _MAX_WILDCARDS = 16
-"""A network that needs more wildcards than this is left out for Java."""
+"""For Java, a network is written as patterns such as `10.1.*`. It is left out if it needs more patterns than this."""
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
 """The DNS zones of apps and their virtual IPs.
 
-They are listed even if the cluster has no service discovery, so that enabling it later does not restart the agents.
+They bypass the proxy even if the cluster has no service discovery. Otherwise, enabling service discovery later would
+change `no_proxy`, which would restart the agents.
 """
 METADATA = ("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal")
 """The addresses of the clouds' metadata services.
 
-Through a proxy, a virtual machine would get the proxy's identity instead of its own, or nothing.
+If a virtual machine asked such a service through a proxy, it would get the proxy's identity or no answer.
 """
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
@@ -42,8 +45,8 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 def list_exact_hosts(cluster: Cluster) -> tuple[str, ...]:
     """Return the names and addresses that are matched literally: `no_proxy.hosts`, and the cluster's hosts.
 
-    If `no_proxy.nodes` is off, the cluster's hosts are left out, except for addresses in one of the `no_proxy`
-    networks. Those must be listed, because wget and urllib do not support networks.
+    If `no_proxy.nodes` is off, the cluster's hosts are normally left out. But a host whose address is in one of the
+    `no_proxy` networks is still listed, because wget and urllib do not support networks.
     """
     names = list(cluster.proxy.no_proxy.hosts)
     for host in cluster.hosts:
@@ -73,7 +76,7 @@ def list_declared(cluster: Cluster) -> tuple[str, ...]:
 
 @once_per_cluster
 def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
-    """Return the names and addresses of the nodes, except those that `list_declared` covers by name or by network."""
+    """Return the names and addresses of the nodes, unless the inventory's `no_proxy` covers them by name or network."""
     return tuple(
         name
         for name in list_exact_hosts(cluster)
@@ -83,16 +86,20 @@ def nodes_for_docker(cluster: Cluster) -> tuple[str, ...]:
 
 @once_per_cluster
 def format_for_docker(cluster: Cluster) -> str:
-    """Return NO_PROXY for the Docker daemon. The cluster's hosts must come last (see `tasks.proxy.docker_nodes`)."""
+    """Return NO_PROXY for the Docker daemon.
+
+    The nodes must come last. `tasks.proxy.docker_nodes` relies on that to avoid restarting Docker when only the nodes
+    change.
+    """
     return ",".join([*list_declared(cluster), *nodes_for_docker(cluster)])
 
 
 def list_for_apt(cluster: Cluster, sources: Iterable[str]) -> tuple[str, ...]:
     """Return the servers that apt should reach directly.
 
-    apt cannot match domains, so each server in one of the `no_proxy` domains is listed by name. The candidates are the
-    servers of the host's current package `sources`, and those of the inventory's repositories, which mesosctl may be
-    about to add.
+    apt cannot match domains, so each package server in one of the `no_proxy` domains is listed by name. `sources` has
+    the package servers that the host uses now. The servers of the inventory's repositories are considered too, because
+    mesosctl may be about to add them.
     """
     servers = {*sources, *_list_repository_servers(cluster)}
     covered = sorted(server for server in servers if _is_in_a_domain(cluster, server))
@@ -159,7 +166,7 @@ def _list_repository_servers(cluster: Cluster) -> list[str]:
         mesos_repository = distribution.mirror if isinstance(distribution, Clusterd) else distribution.repository
         repositories.append(mesos_repository or "")
 
-    # A repository is a URL, or a line for apt that contains one.
+    # A repository is either a URL, or an apt source line that contains a URL.
     addresses = (word for repository in repositories for word in repository.split() if "://" in word)
     return [urlsplit(address).hostname or "" for address in addresses]
 
@@ -176,9 +183,10 @@ def _is_in_a_network(cluster: Cluster, target: str) -> bool:
 
 
 def _to_wildcards(network: Network) -> list[str]:
-    """Return an IPv4 network as patterns such as `10.1.*`. A prefix that ends within a byte needs several patterns.
+    """Return an IPv4 network as patterns such as `10.1.*`.
 
-    Return nothing for IPv6, or if more than `_MAX_WILDCARDS` patterns would be needed.
+    If the prefix length is not a multiple of 8, several patterns are needed. Return an empty list for IPv6, or if more
+    than `_MAX_WILDCARDS` patterns would be needed.
     """
     if network.version == 6:
         return []

@@ -51,7 +51,10 @@ def password(proxy: Proxy) -> str:
 
 @once_per_cluster
 def list_variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
-    """Return (name, value) for `http_proxy`, `no_proxy` and the like, in lower case, or nothing without a proxy."""
+    """Return (name, value) for `http_proxy`, `no_proxy` and the like, in lower case.
+
+    The result is empty if the inventory has no proxy.
+    """
     proxy = cluster.proxy
     if not proxy.configured:
         return ()
@@ -63,6 +66,7 @@ def list_variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
 def list_package_manager_variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
     """Return the proxy variables for a package manager that mesosctl starts.
 
-    They must be passed explicitly, because ssh and sudo do not read /etc/profile.d.
+    Login shells get these variables from /etc/profile.d. Commands that run through ssh and sudo do not read that
+    folder, so mesosctl must pass the variables explicitly.
     """
     return list_variables(cluster) if cluster.proxy.tools.packages else ()

@@ -1,11 +1,11 @@
-"""Declares the five services that run programs of the bundled runtime, mesosctl's own Mesos and Marathon.
+"""Declares the five services that run programs of the bundled runtime, which is mesosctl's own Mesos and Marathon.
 
-Besides master, agent and Marathon, these are the ingress (a load balancer) and `names` (DNS names for apps). A
+The five are the master, the agent, Marathon, the ingress (a load balancer) and `names` (DNS names for apps). A
 "release" is one version of the runtime, as it is installed on a host.
 
-Each program is the `Component.program` of one component. They are declared here, and not next to their components, to
-avoid an import cycle. Two pieces of code need the whole list, and components import both: the code that builds a
-release, and the code that lists the credentials which Marathon accepts.
+Each service also has a module that configures it (a "component"). The programs are declared here instead of in those
+modules, to avoid an import cycle. The components import the code that builds a release and the code that lists
+Marathon's accounts, and both of those need the list of all programs.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ from mesosctl.support.frozen import frozen
 
 @frozen(kw_only=True)
 class ProgramLogin:
-    """The account with which a program calls Marathon in a secured cluster. Its password is derived from its name."""
+    """The account that a program uses to call Marathon in a secured cluster.
+
+    mesosctl derives the account's password from the account's name, so no password is declared here.
+    """
 
     kind: LoginKind
     """The kind of account, which decides what the program may do."""
@@ -41,7 +44,7 @@ class RuntimeProgram:
     service: str
     """The unit that runs the program. It is restarted when a new release is installed."""
     path: str
-    """The path of its launcher in a release."""
+    """The path of the program's launcher script within a release."""
     module: str
     """What the launcher passes to `python -m`."""
     login: ProgramLogin | None = None
@@ -59,7 +62,8 @@ INGRESS = RuntimeProgram(
     service="mesos-ingress",
     path="libexec/mesos/mesos-ingress",
     module="mesosctl.runtime.ingress",
-    # Without a host name, `ingress_principal` returns the common prefix of these accounts.
+    # The account of an ingress host is a prefix followed by the host's name. With "" as the name, `ingress_principal`
+    # returns just the prefix.
     login=ProgramLogin(kind="ingress", name=vault.ingress_principal(""), per_host=True),
 )
 NAMES = RuntimeProgram(

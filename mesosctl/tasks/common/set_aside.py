@@ -1,7 +1,8 @@
-"""Reports the stored items that a server has "set aside" as problems, for `status` and `doctor`.
+"""Turns the items that a server has "set aside" into problems, which `status` and `doctor` report.
 
-A server, such as Marathon or an agent, sets aside an app, a volume or another item that it cannot act on. It keeps the
-item, carries on without it, and lists it over HTTP so that an operator can resolve the problem.
+A server, such as Marathon or an agent, may have stored an app, a volume or another item that it cannot act on. The
+server then sets the item aside: it keeps the item, but carries on without it. It lists such items over HTTP, so that an
+operator can repair or delete them.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _MAX_SHOWN_ID_LENGTH = 80
 def parse_items(word: str) -> tuple[SetAside, ...]:
     """Return the items in a server's response, which `local_http.pack_output` has packed into one word.
 
-    A server of an earlier release of mesosctl reports no items.
+    The result is empty if the server runs a release of mesosctl that is too old to report such items.
     """
     try:
         return msgspec.convert(unpack_json_object(word), SetAsideItems).set_aside
@@ -42,5 +43,7 @@ def make_problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> 
 
 
 def make_document(state: Any) -> dict[str, Any]:
-    """Return a server's state as JSON. `state` is a dataclass whose field `set_aside` holds such problems."""
+    """Return a server's state as JSON. `state` is a dataclass, with results of `make_problems` in its field
+    `set_aside`.
+    """
     return {**asdict(state), "set_aside": [as_failure(problem) for problem in state.set_aside]}
