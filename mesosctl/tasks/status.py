@@ -226,14 +226,14 @@ def describe_leaderless(missing: tuple[str, ...], unasked: frozenset[str]) -> De
     return Description("unknown", level="warning", missing=missing)
 
 
-def describe_followers(followers: int, others: int, word: str) -> str:
+def describe_followers(working_peers: int, all_peers: int, noun: str) -> str:
     """Return how many of a leader's peers work, such as `2 followers` or `1 of 2 followers`.
 
     `noun` is the word for a peer, such as "follower". If the leader has no peers, return `no redundancy`.
     """
-    if not others:
+    if not all_peers:
         return "no redundancy"
-    return plural(others, word) if followers == others else f"{followers} of {plural(others, word)}"
+    return plural(all_peers, noun) if working_peers == all_peers else f"{working_peers} of {plural(all_peers, noun)}"
 
 
 def majority(members: int) -> int:

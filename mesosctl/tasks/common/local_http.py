@@ -74,9 +74,9 @@ def unpack_ok_response(word: str) -> object:
         return None
 
 
-def make_basic_auth_command(credential: str) -> str:
+def make_basic_auth_command(user_and_password: str) -> str:
     """Return bash code that sets `$head` to an `Authorization: Basic` header.
 
     `user_and_password` is a bash word that expands to `user:password`.
     """
-    return rf"""head="Authorization: Basic $(printf %s {credential} | base64 -w 0)"$'\r\n'"""
+    return rf"""head="Authorization: Basic $(printf %s {user_and_password} | base64 -w 0)"$'\r\n'"""
