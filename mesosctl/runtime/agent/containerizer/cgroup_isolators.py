@@ -313,14 +313,14 @@ class MemoryIsolator(CgroupIsolator):
 
 
 class PidsIsolator(CgroupIsolator):
-    """Counts a container's processes and threads, and limits their number if `max_pids` is given.
+    """Counts a container's processes and threads, and limits their number to `most` if that is given.
 
     The limit is the same for all containers, because Mesos has no resource for processes.
     """
 
-    def __init__(self, groups: ContainerGroups, max_pids: int | None = None) -> None:
+    def __init__(self, groups: ContainerGroups, most: int | None = None) -> None:
         super().__init__(groups)
-        self._max_pids = max_pids
+        self._max_pids = most
 
     def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
         if first and self._max_pids:

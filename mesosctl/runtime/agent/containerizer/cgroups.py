@@ -190,8 +190,9 @@ class ContainerGroups:
         own = {group.name for group in self._own_parent.glob("*") if group.is_dir()}
         return own | {group.name.partition("-")[2] for group in self._slice.glob(f"{self._agent_hash}-*")}
 
-    def write(self, container_id: str, file_name: str, value: str | int) -> None:
-        self.path(container_id).joinpath(file_name).write_text(str(value))
+    def write(self, container_id: str, name: str, value: str | int) -> None:
+        """Write a value to a file of a container's group. Here `name` is the file's name, such as `cpu.max`."""
+        self.path(container_id).joinpath(name).write_text(str(value))
 
     def read(self, container_id: str, file_name: str) -> str:
         return self.path(container_id).joinpath(file_name).read_text()
