@@ -1,8 +1,8 @@
 """The mesos containerizer, which runs executors as plain processes of the host.
 
-The fork server, a helper process of the agent, starts the processes. Isolators (see `base.py`) restrict them, for
-example with cgroups, mounts or resource limits, and this containerizer calls each isolator at every step in the life of
-a container. `base.Containerizer` describes the public methods.
+A helper process of the agent, the "fork server", starts the processes. Isolators (see `base.py`) restrict them, for
+example with cgroups, mounts or resource limits. This containerizer calls each isolator at every step in the life of a
+container. `base.Containerizer` describes the public methods.
 """
 
 from __future__ import annotations
@@ -33,16 +33,20 @@ log = logging.getLogger(__name__)
 _LIMITS_SECONDS = 1.0
 """How often containers are checked for exceeded limits."""
 _RECONNECT_SECONDS = 15.0
-"""How long containers that were taken over from the previous agent process keep their extra CPU.
+"""How long containers keep their raised CPU limits after a restart of the agent.
 
-`CpuIsolator.adopt` grants it, to help their executors reconnect.
+The CPU isolator raises the limits when it takes a container over, so that a busy task does not keep its executor from
+reconnecting.
 """
 _CLEAN_UP_TRIES = 100
 _CLEAN_UP_SECONDS = 0.05
 
 
 class MesosContainerizer:
-    """The `Containerizer` for tasks without an image. It calls `limited` for a container that exceeds a limit."""
+    """The `Containerizer` for tasks without an image.
+
+    If a container exceeds a limit, the callback `limited` is called with the container's id and the reason.
+    """
 
     def __init__(self, isolators: Sequence[Isolator], fork_server: ForkServer, clock: Clock, limited: Limited) -> None:
         self._isolators = isolators
@@ -70,12 +74,12 @@ class MesosContainerizer:
         try:
             for isolator in self._isolators:
                 for name, value in isolator.prepare(executor, held).items():
-                    # If several isolators return the same field, such as their mounts or cgroups, the values are
-                    # concatenated.
+                    # Several isolators may return the same field, such as "mounts". Their tuples are then concatenated.
                     preparation[name] = preparation[name] + value if name in preparation else value
 
-            # The new process becomes the command executor, unless it is told to be the default one, or gets the command
-            # of a custom executor.
+            # There are three kinds of executors. The built-in command executor needs no further settings. The built-in
+            # default executor, which runs task groups, is selected by a variable. A custom executor is started by its
+            # own command.
             if executor.info.type is ExecutorInfo.Type.DEFAULT:
                 variables[EXECUTOR_KIND_VARIABLE] = "default"
             elif not executor.is_command:
@@ -112,7 +116,10 @@ class MesosContainerizer:
                 isolator.destroy(executor.container_id)
 
     async def clean_up(self, container_id: str) -> None:
-        """Let each isolator undo its work, in reverse order. One that must wait for processes to exit is retried."""
+        """Let each isolator undo its work, in reverse order.
+
+        An isolator's `clean_up` returns False while processes are still running, and is then called again.
+        """
         self._containers.discard(container_id)
         for isolator in reversed(self._isolators):
             for _ in range(_CLEAN_UP_TRIES):
@@ -140,10 +147,10 @@ class MesosContainerizer:
         return await asyncio.to_thread(self._collect_usage, pids) if pids else {}
 
     def _collect_usage(self, pids: Mapping[str, int]) -> dict[str, ResourceStatistics]:
-        """Return the resource usage of containers, given the pid of each one's first process by container id.
+        """Return the resource usage of containers, by container id.
 
-        The usage is first summed over each container's processes. The isolators then override the fields that they
-        know.
+        `pids` maps each container's id to the pid of its first process. The usage is first summed over each container's
+        processes. Where an isolator has its own figure, for example from a cgroup, that figure replaces the sum.
         """
         usage_by_pid: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
@@ -159,6 +166,7 @@ class MesosContainerizer:
         return statistics
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
+        """After a restart of the agent, take over the containers of these executors, and remove all others."""
         for executor in executors:
             self._start_tracking(executor.container_id)
             for isolator in self._isolators:
@@ -178,12 +186,13 @@ class MesosContainerizer:
             await self.clean_up(orphan)
 
     def _update_running(self, executors: Sequence[ExecutorRecord]) -> None:
-        """Restore the usual limits of those executors that were taken over and are still running."""
+        """Undo the raised CPU limits (see `_RECONNECT_SECONDS`) of those executors that are still running."""
         for executor in executors:
             if executor.container_id in self._containers:
                 self.update(executor)
 
     async def close(self) -> None:
+        """Let the isolators prepare the containers for a restart of the agent. The containers keep running."""
         for isolator in self._isolators:
             isolator.hand_over()
 
@@ -195,7 +204,7 @@ class MesosContainerizer:
             self._clock.after(_LIMITS_SECONDS, self._check_limits)
 
     def _check_limits(self) -> None:
-        """Report the containers that have exceeded a limit, and schedule the next check if any are left."""
+        """Report the containers that have exceeded a limit, and schedule the next check if other containers remain."""
         for container_id in list(self._containers):
             with skip_on_failure(log, f"check the limits of container {container_id}"):
                 if ending := self.find_exceeded_limit(container_id):

@@ -1,8 +1,8 @@
 """The isolators that need no cgroups: resource limits, privileges, DNS configuration, volumes and pid namespaces.
 
-They apply to tasks that run as plain processes. Each one's `prepare` returns settings, such as a list of mounts, that
-are applied to the container's first process before it runs (see `base.Isolator`). Its argument `held`, the CPUs, memory
-and disk that the container holds, is not needed by any isolator here.
+An isolator sets up one aspect of a task that runs as a plain process. Its method `prepare` returns settings, such as a
+list of mounts. The container's first process applies these settings before it runs the task (see `base.Isolator`). The
+argument `held` has the container's CPUs, memory and disk, and no isolator in this file needs it.
 
 A prefix such as "posix/rlimits:" in a class's docstring is the name of the equivalent isolator in Apache Mesos.
 """
@@ -45,6 +45,7 @@ def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
         raise ValueError("A resource limit has no valid type")
     assert limit.type is not None
 
+    # LOCKS is the only type that the module `resource` lacks, so it is the default.
     resource_number = getattr(resource, limit.type.replace("RLMT_", "RLIMIT_"), _RLIMIT_LOCKS)
     if (limit.soft is None) != (limit.hard is None):
         raise ValueError(f"{limit.type} needs both a soft and a hard limit, or none for no limit")
@@ -56,9 +57,10 @@ def _convert_rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
 
 
 class PrivilegesIsolator(Isolator):
-    """Keeps the tasks of the users in `--confined_users` from gaining privileges, for example through setuid programs.
+    """Keeps the tasks of certain users from gaining privileges, for example through setuid programs.
 
-    `confines` returns whether a user is one of them. `NestedContainers` does the same for the containers of a pod.
+    The function `confines` returns whether the agent's flag `--confined_users` covers a user. Nested containers do not
+    pass through this isolator; `NestedContainers` restricts them in the same way.
     """
 
     def __init__(self, confines: Callable[[str | None], bool]) -> None:
@@ -69,11 +71,13 @@ class PrivilegesIsolator(Isolator):
 
 
 class NamesIsolator(Isolator):
-    """Lets a container resolve the cluster's DNS names, by mounting a file of mesos-names over /etc/resolv.conf.
+    """Lets a container resolve the cluster's DNS names, by mounting another file over its /etc/resolv.conf.
 
-    mesos-names is the host's DNS service, and the module `published` has the paths of the files that it writes. Their
-    folder is also mounted onto itself. By that mount, the service recognizes the mount namespaces of tasks, in which it
-    keeps its resolv.conf mounted.
+    That file is written by mesos-names, the DNS service on each host. The module `published` has the paths of the
+    service's files.
+
+    The folder with those files is also mounted onto itself, merely as a marker. The service keeps its resolv.conf
+    mounted in the mount namespaces of running tasks, and it finds these namespaces by the marker.
     """
 
     _folder = Path(published.RUN_DIR, published.FOLDER)
@@ -95,10 +99,10 @@ class VolumesIsolator(Isolator):
         self._secrets = secrets
 
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
-        """Create a symbolic link for each volume that needs no mount, and return the bind mounts for the other volumes.
+        """Provide the container's volumes: create symbolic links where possible, and return bind mounts for the rest.
 
-        A link is enough for a secret inside the sandbox, and for a second path to a persistent volume. Everything else
-        is mounted, which needs an agent that runs as root.
+        A link is enough for a secret at a path inside the sandbox. It is also enough for a volume that merely makes a
+        persistent volume appear at a second path in the sandbox. A mount needs an agent that runs as root.
         """
         container = executor.info.container
         if container is None:
@@ -123,9 +127,10 @@ class VolumesIsolator(Isolator):
 
 
 def _find_linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
-    """If `mount` only gives a persistent volume a second path in the sandbox, return the volume's directory.
+    """Return the directory of the persistent volume that `mount` refers to, if a link can replace the mount.
 
-    Otherwise return None.
+    For example, a task has a persistent volume at `data`, and `mount` has the host path `data` and the container path
+    `var/db`. Returns None if `mount` refers to no persistent volume, is read-only, or has an absolute container path.
     """
     if mount.mode is not Volume.Mode.RW or os.path.isabs(mount.container_path):
         return None
@@ -136,7 +141,10 @@ def _find_linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
 
 
 def _prepare_mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
-    """Return the bind mount for a volume. A mount point inside the sandbox is created, and any other must exist."""
+    """Return the bind mount for a volume.
+
+    A relative mount point is created in the sandbox. An absolute mount point must already exist on the host.
+    """
     target = Path(volume.container_path)
     if target.is_absolute():
         if not target.exists():
@@ -188,7 +196,7 @@ def _join_within_sandbox(sandbox: Path, path: str) -> Path:
 
 
 def _create_mount_point(sandbox: Path, target: Path, source: Path) -> None:
-    """Create `target` in the sandbox: as a directory if `source` is one, and otherwise as an empty file."""
+    """Create `target` in the sandbox: as a directory if `source` is a directory, and otherwise as an empty file."""
     target = _resolve_within_sandbox(sandbox, target)
     with directory_within(str(sandbox), target if source.is_dir() else target.parent) as directory:
         if not source.is_dir():
@@ -203,9 +211,10 @@ def _create_owned_directory(sandbox: Path, path: Path) -> None:
 
 
 def _resolve_within_sandbox(sandbox: Path, path: Path) -> Path:
-    """Resolve the symbolic links in the part of `path` that is below the sandbox, and keep those in `sandbox` itself.
+    """Return `path` with its symbolic links resolved, but only in the part below the sandbox.
 
-    Raises ValueError if a link leads out of the sandbox.
+    The result still begins with `sandbox`, even if the sandbox's own path contains links. Raises ValueError if a link
+    leads out of the sandbox.
     """
     return sandbox / path.resolve().relative_to(sandbox.resolve())
 

@@ -1,8 +1,8 @@
 """The systemd slice (a cgroup) that holds all tasks of a host when `--enforce_container_cpus` is set.
 
-The kernel compares CPU weights only among sibling cgroups. So for a fair split, plain processes and Docker containers
-need the same parent. Docker's systemd cgroup driver accepts only a slice as a parent, so the group is named like one,
-whichever driver is in use.
+The kernel compares CPU weights only among sibling cgroups. So for a fair split, tasks that run as plain processes and
+tasks in Docker need the same parent group. Docker's systemd cgroup driver accepts only a slice as a parent. The parent
+group therefore always has a name that ends in `.slice`, even if Docker uses its other driver.
 """
 
 from __future__ import annotations
@@ -34,10 +34,10 @@ TasksAccounting=yes
 
 
 def slice_name(cgroups_root: str) -> str:
-    """Return the name of the slice, which is derived from the flag `cgroups_root`.
+    """Return the name of the slice, which is derived from the agent's flag `cgroups_root`.
 
-    Special characters become underscores. That includes dashes, because systemd treats `a-b.slice` as a child of
-    `a.slice`.
+    Every character other than a letter or a digit becomes an underscore. That includes dashes, because systemd treats
+    `a-b.slice` as a child of `a.slice`.
     """
     return re.sub(r"[^A-Za-z0-9]", "_", cgroups_root.strip("/")) + ".slice"
 

@@ -1,10 +1,11 @@
 """Receives the messages of executors that use the libmesos driver, and turns them into calls of the executor API.
 
-These executors talk to the agent over libprocess, the older transport of Mesos, in which each side has an address of
-the form `name@ip:port` (a `Pid`) and opens its own connection for sending.
+These executors talk to the agent over libprocess, the older transport of Mesos. In libprocess, each side has an address
+of the form `name@ip:port`. Such an address is called a `Pid`, although it is no process id. Each side opens its own
+connection for sending.
 
-When the agent restarts, such an executor does not reconnect by itself, but waits for a message from the new agent. The
-agent therefore checkpoints the address of each executor.
+When the agent restarts, such an executor does not reconnect by itself, but waits for a message from the restarted
+agent. The agent therefore stores the address of each executor on disk.
 """
 
 from __future__ import annotations
@@ -71,10 +72,11 @@ class ExecutorDrivers:
         requires_tokens: bool = False,
         audit: AuditLog | None = None,
     ) -> None:
-        """With `requires_tokens`, each executor must prove who it is by the name under which it addresses the agent.
+        """Create the endpoint. With `requires_tokens`, each executor must prove who it is.
 
-        That name is the `name` in the agent's address `name@ip:port`. `tokens` derives a different, secret name for
-        each executor's container.
+        libprocess messages carry no credentials, so the agent's own address serves as a password. Each executor is
+        given an address `NAME@ip:port` with a different, secret NAME, which `tokens` derives from the container's id. A
+        message is accepted only if it was sent to the right NAME.
         """
         self._agent = agent
         self._api = api
@@ -94,12 +96,13 @@ class ExecutorDrivers:
                 start_one_off(self._reconnect(executor, executor.address))
 
     async def receive(self, message: Incoming) -> bool:
-        """Handle one message of an executor. Return False if it was invalid or refused.
+        """Handle one message of an executor. Return False if the message was invalid or refused.
 
-        Messages wait here until the agent has recovered and `start` has been called.
+        After a restart, messages wait here until the agent has recovered its state and has called `start`.
         """
         await self._recovered.wait()
-        # Build the encoders for the agent's answers in a thread now, so that sending does not block the event loop.
+        # The encoder for a type of message is built on first use, which is slow. Build the encoders in a thread now, so
+        # that sending an answer does not block the event loop.
         for sent_type in _SENT_TYPES:
             await prepare_codec(sent_type, MediaType.PROTOBUF)
 
@@ -139,15 +142,16 @@ class ExecutorDrivers:
                 )
 
     async def _subscribe(self, message: Incoming, call: Call, *, again: bool) -> None:
-        """Register an executor: connect back to it, and use that connection as its event stream.
+        """Register an executor: connect back to it, and send the executor's events over that connection.
 
-        `again` is true if the executor was already registered with the previous agent. If the executor cannot be
-        reached, that is only logged.
+        `again` is True if the executor had already registered before the agent restarted. A failure to connect is only
+        logged.
         """
         framework, executor = self._api.find_executor(call)
         self._authenticate(message, executor)
 
-        # The callback is needed to connect, but the stream exists only afterwards. This list gets the stream then.
+        # `on_disconnect` needs the stream, but must be passed to `_connect` before the stream exists. So the stream is
+        # added to this list later.
         opened_streams: list[ExecutorLink] = []
 
         def on_disconnect() -> None:
@@ -182,16 +186,16 @@ class ExecutorDrivers:
         self._api.perform_call(framework, executor, call)
 
     def _authenticate(self, message: Incoming, executor: ExecutorRecord) -> None:
-        """If tokens are required, check that the message is addressed to the name that only this executor was told.
+        """If tokens are required, check that the message was sent to this executor's secret name for the agent.
 
-        If it is not, write an audit record and raise Refusal (403).
+        Otherwise write a record to the audit log, and raise Refusal (403).
         """
         if self._requires_tokens and message.receiver != get_agent_process_name(self._tokens, executor.container_id):
             self._audit.record(None, message.peer, message.name, executor.id, "refused")
             raise Refusal(403, f"The sender is not executor {executor.id}")
 
     async def _reconnect(self, executor: ExecutorRecord, address: ExecutorAddress) -> None:
-        """Tell an executor that there is a new agent, so that it registers again."""
+        """Tell an executor that the agent has restarted, so that the executor registers again."""
         assert self._agent.info.id
         try:
             agent_name = get_agent_process_name(self._tokens, executor.container_id)
@@ -203,9 +207,9 @@ class ExecutorDrivers:
         link.close()
 
     async def _connect(self, to: Pid, agent_name: str, on_disconnect: Callable[[], None], *, secure: bool) -> Link:
-        """Open a connection to the executor at `to`. Raises OSError.
+        """Open a connection to the executor at the address `to`. Raises OSError.
 
-        `agent_name` is the libprocess name under which the agent sends. `on_disconnect` is called when the connection
+        The agent's messages will have the sender `AGENT_NAME@ip:port`. `on_disconnect` is called when the connection
         closes.
         """
         agent_address = f"{agent_name}@{format_host_and_port(self._address.ip, self._address.port)}"
@@ -217,9 +221,9 @@ class ExecutorDrivers:
 
 
 def _extract_status(update: messages.StatusUpdateContent) -> TaskStatus:
-    """Return the task status of an update, with its uuid and source filled in.
+    """Return the task status of an update, with the fields `uuid` and `source` filled in.
 
-    Older executors set these two fields outside of the status, or not at all.
+    Older executors put the uuid into the update instead of the status, and may not set the source at all.
     """
     source = TaskStatus.Source.SOURCE_EXECUTOR
     return replace(update.status, uuid=update.uuid or update.status.uuid, source=source)

@@ -1,7 +1,7 @@
 """Sends the agent's events to an executor that uses the libmesos driver.
 
-The agent produces the events of the executor HTTP API for every executor. The driver only understands the older
-libprocess messages, so each event is translated here. `receiver` handles the opposite direction.
+The agent produces the events of the executor HTTP API for every executor. The driver only understands the messages of
+libprocess, Mesos' older transport, so each event is translated here. `receiver.py` handles the opposite direction.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ class ExecutorLink:
     def __init__(
         self, link: Link, agent_id: AgentID, framework: FrameworkRecord, executor_id: ExecutorID, *, again: bool
     ) -> None:
-        """`again` is true if the executor was already registered with the previous agent."""
+        """`again` is True if the executor had already registered before the agent restarted."""
         self.link = link
         self._agent_id = agent_id
         self._framework = framework
@@ -31,6 +31,7 @@ class ExecutorLink:
         self._is_reregistration = again
 
     def tell(self, event: Event) -> None:
+        """Send an event to the executor."""
         for message in self._translate_event(event):
             self.link.send(message)
 
@@ -38,7 +39,7 @@ class ExecutorLink:
         self.link.close()
 
     def _translate_event(self, event: Event) -> Iterator[WireMessage]:
-        """Yield the libprocess messages that are equivalent to an event. Some events have none."""
+        """Yield the libprocess messages that are equivalent to an event. An event without an equivalent is dropped."""
         framework_id = self._framework.info_id
         if event.subscribed and self._is_reregistration:
             yield messages.ExecutorReregisteredMessage(self._agent_id, event.subscribed.agent_info)

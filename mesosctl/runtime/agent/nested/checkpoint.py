@@ -1,13 +1,13 @@
 """Records nested containers on disk, so that the agent can find their processes again after a restart.
 
 Each container has a checkpoint file in `work_dir/meta/nested`, which only root can read. The sandbox would not be a
-safe place, because the task controls it. The files are not synced, since the processes do not survive a crash of the
-host either.
+safe place, because the task controls it. The files are not synced to disk, because after a crash of the host there are
+no processes left to find.
 
 Only a process's parent can learn its exit status, and a restarted agent is no longer the parent. A command that may
-outlive the agent is therefore run by a wrapper shell (`KEEP_STATUS`), which writes the exit status to a second file in
-the same folder. The shell cannot tell whether the command was killed by signal N or exited with 128 + N, so both count
-as killed.
+outlive the agent is therefore run by a wrapper shell (`WRAPPER_SHELL`). The shell writes the exit status to a second
+file in the same folder. A shell cannot tell whether a command was killed by signal N or exited with 128 + N, so both
+count as killed.
 """
 
 from __future__ import annotations
@@ -40,13 +40,14 @@ done
 echo $status >&0
 exit $status"""
 KEEP_STATUS = ("/bin/sh", "-c", _KEEP_STATUS, "sh")
-"""The wrapper shell. It runs the command that is appended to these arguments, and writes the exit status to file
-descriptor 0, which the agent has opened on the status file.
+"""The command line of the wrapper shell. The command to run is appended to these arguments.
 
-The agent may make the shell a subreaper, so that the command's orphans become the shell's children. The script's
-`while` loop then kills these children (`$_rest`) after the command has exited, in at most 100 rounds. If the shell has
-received SIGTERM, the loop waits for them instead. The first `trap` lets the shell survive signals that are meant for
-the command.
+The shell runs the command, and writes its exit status to file descriptor 0. The agent has opened that descriptor on the
+status file. The first `trap` lets the shell survive signals that are meant for the command.
+
+The agent may make the shell a subreaper, so that the command's orphaned processes become the shell's children. After
+the command has exited, the `while` loop kills these children (`$_rest`), in at most 100 rounds. If the shell has
+received SIGTERM, the container is in its grace period, and the loop waits for the children instead.
 """
 _SIGNAL_EXIT_CODE_BASE = 128
 """If a command was killed by signal N, a shell reports the exit code 128 + N."""
@@ -61,19 +62,24 @@ class ContainerRecord(msgspec.Struct, frozen=True):
     environment: dict[str, str] = field(name="environment")
     pid: int = field(name="pid")
     started: int | None = field(name="started")
-    """When the process started, in clock ticks since boot. This tells the process from a later one with the same
-    pid.
+    """When the process started, in clock ticks since boot.
+
+    This distinguishes the process from a later process that has been given the same pid.
     """
     is_attachable: bool = field(name="is_attachable")
-    """Whether clients could attach to the container, so that its input and output went through the agent."""
+    """Whether clients could attach to the container. If so, its input and output went through the agent."""
     is_forking: bool = field(name="is_forking")
-    """Whether the command runs as a child of the process `pid`, as it does after `nsenter` has entered a PID
-    namespace.
+    """Whether the container's command is a child of the process `pid`, instead of being that process.
+
+    This happens if `nsenter` had to enter a PID namespace, because `nsenter` then forks.
     """
 
 
 class NestedCheckpoint:
-    """The folder with the checkpoint and the status file of each nested container, addressed by container name."""
+    """The folder that holds the checkpoint file and the status file of each nested container.
+
+    The methods identify a container by its full `name`, which includes the ids of its parents.
+    """
 
     def __init__(self, work_dir: str) -> None:
         self._folder = Path(work_dir, "meta", "nested")
@@ -109,7 +115,7 @@ class NestedCheckpoint:
                 yield msgspec.json.decode(path.read_bytes(), type=ContainerRecord)
 
     def _path(self, name: str) -> Path:
-        # The name is hashed, because that of a deeply nested container would be too long for a file name.
+        # The name is hashed, because a deeply nested container's name would be too long for a file name.
         return self._folder / f"{hashlib.sha256(name.encode()).hexdigest()}.json"
 
     def _status_path(self, name: str) -> Path:
@@ -117,7 +123,10 @@ class NestedCheckpoint:
 
 
 def unwrap_status(status: int) -> int:
-    """Convert the wrapper shell's wait status into that of the command it ran. Both are encoded as by waitpid(2)."""
+    """Return the wait status of a command, given the wait status of the wrapper shell that ran the command.
+
+    Both are encoded as by waitpid(2). The shell's exit code 128 + N becomes "killed by signal N".
+    """
     code = os.WEXITSTATUS(status) if os.WIFEXITED(status) else 0
     was_killed = _SIGNAL_EXIT_CODE_BASE < code < _SIGNAL_EXIT_CODE_BASE + signal.NSIG
     # The wait status of a killed process is the number of the signal.

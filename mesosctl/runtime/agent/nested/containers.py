@@ -1,16 +1,17 @@
 """Starts, watches and kills the nested and standalone containers that clients request through the agent's API.
 
-A nested container runs within a parent container. Its sandbox is `containers/ID` in the parent's sandbox, it runs as
-the parent's user unless its command specifies another, and it is killed when the parent exits. A standalone container
-has no parent. A session, which `mesos task exec` starts, is a nested container that shares its parent's sandbox and
-environment. Containers that have exited are remembered until a client removes them or their parent exits.
+A nested container runs within a parent container. Its sandbox is `containers/ID` in the parent's sandbox. It runs as
+the parent's user unless its command specifies another user, and it is killed when the parent exits. A standalone
+container has no parent. A container that has exited is remembered until a client removes it or its parent exits.
 
-The "first process" of a container is the one that the agent started, but the container also includes all descendants of
-that process. To keep track of them, the agent puts them in a control group of their own. If it cannot create one, a
-wrapper shell (`KEEP_STATUS`) runs the command and acts as their subreaper, which means that it adopts the orphans.
+A "session" is the kind of nested container that `mesos task exec` starts. It shares its parent's sandbox and
+environment. (The sessions of setsid(2) are always called "Unix sessions" here.) A container is "attachable" if API
+clients can connect to its input and output. A `Switchboard` in the agent relays that input and output.
 
-A container is "attachable" if API clients can connect to its input and output, which a `Switchboard` in the agent then
-relays.
+The agent starts a container's "first process", but the container also includes all descendants of that process. To
+keep track of the descendants, the agent puts the container into a control group of its own. If that is not possible,
+the command is run by a wrapper shell (`WRAPPER_SHELL`). The shell is made a subreaper, so it becomes the parent of any
+orphaned descendants.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ log = logging.getLogger(__name__)
 CONTAINERS = "containers"
 _POLL_SECONDS = 0.05
 _KILL_TRIES = 100
-"""How often a container's remaining processes are killed before the agent gives up. They may be stuck in the kernel."""
+"""How many times the agent tries to kill a container's remaining processes, which may be stuck in the kernel."""
 
 
 class NotFoundError(Exception):
@@ -80,13 +81,13 @@ class RunningError(Exception):
 
 @dataclass(frozen=True)
 class Surroundings:
-    """The directory, user and environment in which a container runs. A session within it inherits them."""
+    """The directory, user and environment in which a container runs. A session inherits them from its parent."""
 
     directory: str
     user: str | None
     environment: Mapping[str, str]
     inside: int | None = None
-    """The pid of a process in the parent container. A new process joins the namespaces of that process."""
+    """The pid of a process in the parent container. A new process joins that process's namespaces."""
     outlives: bool = False
     """Whether the container keeps running while the agent is down."""
 
@@ -101,17 +102,19 @@ class NestedContainer:
     switchboard: Switchboard | None
     """Relays the input and output. None if clients cannot attach to the container."""
     is_forking: bool = False
-    """Whether the command runs as a child of the first process, as it does after `nsenter` entered a PID namespace."""
+    """Whether the command is a child of the first process. This happens when `nsenter` enters a PID namespace."""
     started: int | None = None
     """When the first process started, in clock ticks since boot.
 
-    It is set only for containers that were recovered after a restart. So None means that the first process is a child
-    of this agent.
+    This is set only for a container that was taken over after a restart of the agent. None therefore means that the
+    first process is a child of this agent, which can reap it.
     """
     is_wrapped: bool = False
-    """Whether the first process is the wrapper shell `KEEP_STATUS`."""
+    """Whether the first process is the wrapper shell."""
     is_stopping: bool = False
-    """True between SIGTERM and SIGKILL. In this grace period, the other processes may outlive the first one."""
+    """True during the grace period between SIGTERM and SIGKILL, when the other processes may outlive the first
+    process.
+    """
     has_first_process: bool = True
     """False once the first process has exited."""
     ended: asyncio.Future[int | None] = field(default_factory=lambda: asyncio.get_running_loop().create_future())
@@ -122,7 +125,7 @@ class NestedContainer:
 
 
 def name_of(container_id: ContainerID) -> str:
-    """Return a container's full name: the ids of its ancestors and its own, outermost first, joined with dots."""
+    """Return a container's full name, such as `GRANDPARENT.PARENT.ID`."""
     return f"{name_of(container_id.parent)}.{container_id.value}" if container_id.parent else container_id.value
 
 
@@ -136,7 +139,10 @@ def base_environment(sandbox: str, ip: str) -> dict[str, str]:
 
 
 def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | None:
-    """Return the directory, user and environment of an executor's container, or None if it is not running."""
+    """Return the directory, user and environment of an executor's container, or None if it is not running.
+
+    The container outlives the agent if its framework has enabled checkpointing.
+    """
     owners = agent.registry.find_container(container_id)
     if owners is None:
         return None
@@ -169,9 +175,11 @@ class NestedContainers:
     ) -> None:
         """Create an empty set of containers.
 
-        - `executor` looks up the container of an executor by id, and returns None if it is not running.
-        - `fetch` downloads URIs into a sandbox. It raises LaunchError.
-        - `variables` are the environment variables that every container starts with (see `host_variables`).
+        - `executor` is a function that returns the surroundings of an executor's container, given the container's id.
+          It returns None if that container is not running.
+        - `fetch` downloads URIs into a sandbox, and raises LaunchError if that fails.
+        - `switch_user` says whether a command may name the user that it runs as.
+        - `variables` are the environment variables that every container starts with.
         - `confines` returns whether a user's processes must be prevented from gaining privileges.
         """
         self._is_confined_user = confines
@@ -187,7 +195,7 @@ class NestedContainers:
         self._launching: set[str] = set()
         self._checkpoint = NestedCheckpoint(work_dir)
         self._awaiting_cleanup: list[NestedContainer] = []
-        """The containers whose first processes have exited, and that `_clean_up` has yet to reap."""
+        """The containers whose first process has exited, but has not been reaped by `_clean_up` yet."""
 
     async def launch(
         self,
@@ -198,10 +206,11 @@ class NestedContainers:
         session: bool = False,
         held: Holding | None = None,
     ) -> bool:
-        """Create a container's sandbox, fetch its URIs and start its command. Return False if it already exists.
+        """Create a container's sandbox, fetch its URIs and start its command. Return False if the container exists.
 
-        `held` has the CPUs and memory for a container with resource limits of its own. Without it, the container shares
-        its parent's limits. Raises NotFoundError if the parent is not running, and LaunchError if the launch fails.
+        `held` has the CPUs and memory for a container with resource limits of its own. If `held` is None, the container
+        shares its parent's limits. Raises NotFoundError if the parent is not running, and LaunchError if the launch
+        fails.
         """
         if "/" in container_id.value or container_id.value in ("", ".", ".."):
             raise LaunchError(f"'{container_id.value}' cannot be used as a directory name")
@@ -231,15 +240,17 @@ class NestedContainers:
             raise LaunchError(str(error)) from None
         finally:
             self._launching.discard(name)
+            # If the launch has failed, delete any secret files that were written for the container.
             if name not in self._containers:
                 self._secrets.remove(name)
         return True
 
     def recover(self, roots: Collection[str]) -> None:
-        """Take over the containers that were checkpointed before the agent restarted.
+        """Take over the containers that were recorded on disk before the agent restarted.
 
-        `roots` are the ids of the executors' containers that are still running. A container that is not nested in one
-        of these is killed. So is an attachable container, because its input and output went through the previous agent.
+        `running_root_ids` are the container ids of the executors that are still running. Any container that is not
+        nested in one of these executors is killed. Attachable containers are killed too, because their input and output
+        went through the previous agent process.
         """
         for record in self._checkpoint.read_all():
             surroundings = Surroundings(record.directory, record.user, record.environment, outlives=True)
@@ -279,8 +290,8 @@ class NestedContainers:
     def user_in(self, container_id: ContainerID) -> str | None:
         """Return the user that a container runs as.
 
-        If there is no such container yet, return its parent's user, which a session with this id would inherit. None
-        means the agent's own user, or that neither container is known.
+        If the container does not exist yet, return its parent's user, because a session with this id would run as that
+        user. The result is None for the agent's own user, and also if neither the container nor its parent is known.
         """
         if container := self._containers.get(name_of(container_id)):
             return container.surroundings.user
@@ -289,7 +300,7 @@ class NestedContainers:
         return None
 
     async def wait(self, container_id: ContainerID) -> int | None:
-        """Wait until a container has ended and return its status, None if it is unknown. Raises NotFoundError."""
+        """Wait until a container has ended, and return its wait status, or None if unknown. Raises NotFoundError."""
         return await asyncio.shield(self.find(container_id).ended)
 
     def kill(self, container_id: ContainerID, number: int = signal.SIGKILL) -> None:
@@ -304,9 +315,11 @@ class NestedContainers:
             return
 
         cgroup_pids = self._groups.processes(container_id)
+        # There is a grace period only with a control group, because the agent needs the group to find the remaining
+        # processes.
         container.is_stopping = number == signal.SIGTERM and cgroup_pids is not None
-        # `signal_all` takes a process group, or None, and further pids. Without a control group, `find_members` finds
-        # the processes by their Unix session.
+        # The arguments of `signal_all` are a process group (or None), additional pids and the signal. If the container
+        # has no control group, its pids are found by their Unix session (`find_members`) or by their ancestry.
         if container.is_forking:
             # The first process only waits for the command, so the signal goes to the other processes.
             signal_all(None, (cgroup_pids or find_members(container.pid)) - {container.pid}, number)
@@ -337,7 +350,7 @@ class NestedContainers:
                 self._destroy(self._containers[inner])
 
     def forget_within(self, name: str) -> None:
-        """Kill and forget the containers within an outermost container that has ended."""
+        """Kill and forget all containers that are nested in `name`, a top-level container that has ended."""
         self.destroy_within(name)
         for inner in self._list_names_within(name):
             self._forget(inner)
@@ -347,7 +360,7 @@ class NestedContainers:
         self._checkpoint.forget(name)
 
     def usage(self, containers: Sequence[NestedContainer]) -> dict[str, ResourceStatistics]:
-        """Return the resource usage of running containers, keyed by their own ids (without those of their parents).
+        """Return the resource usage of running containers. The keys are plain ids, not full names.
 
         This blocks, so do not call it on the event loop. Raises OSError.
         """
@@ -369,7 +382,7 @@ class NestedContainers:
     def _find_surroundings(self, container_id: ContainerID) -> Surroundings:
         """Return what a new container inherits from the running container `container_id`. Raises NotFoundError.
 
-        The id may be that of a container started here, or that of an executor's container.
+        That parent may be a container of this class, or the container of an executor.
         """
         container = self._containers.get(name_of(container_id))
         if container and not container.ended.done():
@@ -380,9 +393,9 @@ class NestedContainers:
         return surroundings
 
     def _find_trusted_root(self, container_id: ContainerID) -> str:
-        """Return an ancestor directory of the container's sandbox that no task can replace.
+        """Return a directory above the container's sandbox that no task can replace, for example with a link.
 
-        This is the sandbox of the enclosing executor or, if there is none, the agent's work directory.
+        This is the sandbox of the enclosing executor or, if there is no such executor, the agent's work directory.
         """
         executor = self._find_executor_surroundings(root_of(container_id).value) if container_id.parent else None
         return executor.directory if executor else self._work_dir
@@ -390,7 +403,7 @@ class NestedContainers:
     def _create_sandbox(
         self, container_id: ContainerID, command: CommandInfo, info: ContainerInfo | None, parent: Surroundings | None
     ) -> Surroundings:
-        """Create a container's sandbox with its output files and volumes, and return where and as whom it runs.
+        """Create a container's sandbox with its output files and volumes, and return the container's surroundings.
 
         Raises OSError, ValueError and LookupError.
         """
@@ -399,7 +412,8 @@ class NestedContainers:
         directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
 
         trusted_root = self._find_trusted_root(container_id)
-        # Create the directory. The path that this yields stays valid even if a task replaces the directory.
+        # `directory_within` creates the directory. `safe_directory` keeps leading to it even if a task puts a link in
+        # its place.
         with directory_within(trusted_root, directory, user) as safe_directory:
             for output in ("stdout", "stderr"):
                 open_output(str(safe_directory), output, user).close()
@@ -420,9 +434,12 @@ class NestedContainers:
     ) -> NestedContainer:
         """Start the first process of a container, and return the container.
 
-        The command is wrapped as needed: in the shell that records its exit status and adopts its orphans, and in the
-        programs that enter the parent's control groups and namespaces. A session or a container with a terminal is
-        attachable, so its input and output go through a `Switchboard`. Others write to files in the sandbox.
+        If necessary, the command is run by the wrapper shell, which records the exit status and adopts orphaned
+        processes. The command may also be prefixed with programs that enter the control groups and the parent's
+        namespaces.
+
+        Sessions and containers with a terminal are attachable, so their input and output go through a `Switchboard`.
+        Other containers write to files in the sandbox.
         """
         executable, arguments = command_line(command)
         tty = info.tty_info if info else None
@@ -436,7 +453,8 @@ class NestedContainers:
         )
         is_wrapped = surroundings.outlives or needs_subreaper
         if is_wrapped:
-            # `arguments[0]` is the program's name. A wrapper is given `executable` in its place, here and below.
+            # `arguments[0]` is only the name that the program sees. A wrapper needs the real path, so it gets
+            # `executable` instead.
             executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
 
         # If needed, prefix the command with the programs that join the control groups and the parent's namespaces.
@@ -531,8 +549,8 @@ class NestedContainers:
     def _on_first_process_exit(self, container: NestedContainer, tries: int = _KILL_TRIES) -> None:
         """Wait until the container's other processes are gone too, and then schedule its cleanup.
 
-        During a grace period the other processes are left to exit by themselves. Otherwise they are killed, at most
-        `tries` times. The method polls by scheduling itself again.
+        During a grace period, the other processes are left to exit by themselves. Otherwise they are killed, and
+        `tries` is the number of attempts that remain. The method polls by scheduling itself again.
         """
         container.has_first_process = False
         if tries and self._groups.processes(container.id):
@@ -552,12 +570,13 @@ class NestedContainers:
     def _clean_up(self) -> None:
         """Kill what is left of the containers that have exited, reap their first processes, and publish their statuses.
 
-        Killing must come before reaping. The leftovers are found by the id of their Unix session, which is the pid of
-        the first process, and that pid cannot be reused until the process has been reaped.
+        The remaining processes are found by the id of their Unix session, which is the pid of the first process. Once
+        that process is reaped, its pid may be reused by an unrelated process. So killing must come before reaping.
         """
         exited, self._awaiting_cleanup = self._awaiting_cleanup, []
-        # A recovered container (`started` is set) has a first process that is not our child. Skip it if its pid has
-        # already been reused, which shows in a different start time.
+        # If a container was taken over after a restart (`started` is set), its first process is not our child, and has
+        # been reaped by another process. Skip such a container if the pid now belongs to a process with a different
+        # start time.
         session_leaders = [
             container.pid
             for container in exited
@@ -597,8 +616,8 @@ def _spawn(
 ) -> int:
     """Start a process as the leader of a new Unix session, and return its pid.
 
-    With `tty`, the terminal becomes its controlling terminal. The child calls `preparations` before it executes the
-    program. Raises OSError and SubprocessError.
+    With `tty`, the terminal on `stdin` becomes the process's controlling terminal. The child calls the functions in
+    `preparations` before it executes the program. Raises OSError and SubprocessError.
     """
 
     def prepare() -> None:
@@ -619,6 +638,6 @@ def _spawn(
         preexec_fn=prepare if preparations else None,
         **build_user_arguments(user),
     )
-    # `_clean_up` reaps the process. This keeps Popen from doing so first.
+    # Setting `returncode` keeps Popen from reaping the process. That is the job of `_clean_up`.
     process.returncode = 0
     return process.pid

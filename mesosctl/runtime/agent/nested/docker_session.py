@@ -1,8 +1,8 @@
 """Runs one command inside a running Docker container, like `docker exec`, and relays its input and output.
 
-Mesos calls this a session; `mesos task exec` starts one. The Docker engine runs the command with the container's user
-and limits. The engine has no API for signalling the command, and leaves it running when the client disconnects, so the
-agent signals the processes itself.
+Mesos calls such a command a "session", and `mesos task exec` starts sessions. The Docker engine runs the command with
+the container's user and limits. The engine has no API for signalling the command, and leaves the command running when
+the client disconnects. So the agent signals the processes itself.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ log = logging.getLogger(__name__)
 _CHUNK_BYTES = 64 * 1024
 _POLL_SECONDS = 0.05
 _START_TRIES = 600
-"""How often to ask the engine for the pid of a command that is still starting."""
+"""How many times to ask the engine for the pid of a command that is still starting."""
 _Type = ProcessIO.Data.Type
 
 
 class DockerSession(AttachableIO):
     """A command that runs in a Docker container, and the clients that are attached to it.
 
-    The future `ended` resolves to the command's status, encoded as by waitpid(2), or to None if the engine does not
-    report one.
+    The base class distributes the command's output to the clients (`_send`). The future `ended` resolves to the
+    command's status, encoded as by waitpid(2), or to None if the engine reports no status.
     """
 
     def __init__(self, engine: Engine, container: str, tty: TTYInfo | None) -> None:
@@ -64,7 +64,7 @@ class DockerSession(AttachableIO):
 
         reader, self._writer = await self._engine.start_exec(self._exec_id, tty=self.is_terminal)
         if self._tty:
-            # Docker engines before 23.0 ignore the initial size.
+            # Set the size again, because Docker engines before 23.0 ignore the initial size.
             await self._resize(self._tty)
         self._run_in_background(lambda: self._relay_output(reader))
 
@@ -116,32 +116,32 @@ class DockerSession(AttachableIO):
         else:
             return
 
-        # `find_members` returns the processes in the command's Unix session, and their descendants. If the agent runs
-        # in another PID namespace than the engine, the pid belongs to an unrelated process. So only processes in the
-        # container's control group are signalled.
+        # `find_members` returns the processes in the command's Unix session, and their descendants. Keep only those
+        # that are in the container's control group. If the agent and the engine run in different PID namespaces, the
+        # engine's pid could otherwise lead to unrelated processes.
         pids = [
             pid for pid in find_members(exec_info["Pid"]) if exec_info["ContainerID"] in _read_proc_file(pid, "cgroup")
         ]
 
         denied_pids = []
-        # The key is False only for the command's own process, which therefore comes first.
+        # Signal the command's own process first. Its sort key is False, and every other key is True.
         for pid in sorted(pids, key=exec_info["Pid"].__ne__):
             try:
                 os.kill(pid, number)
             except ProcessLookupError:
                 continue
             except PermissionError:
-                # Note the pid that the process has inside the container, which is the last one on the NSpid line.
-                # If the process has exited meanwhile, there is no such line and nothing is added.
+                # Remember the pid that the process has inside the container, which is the last number on the NSpid
+                # line. If the process has exited meanwhile, there is no such line and nothing is added.
                 nspid_line = _read_proc_file(pid, "status").partition("NSpid:")[2].partition("\n")[0]
                 denied_pids += nspid_line.split()[-1:]
 
-        # An agent that is not root may lack the permission. It then runs `kill` inside the container.
+        # An agent that is not root may not be allowed to signal the processes. So it runs `kill` inside the container.
         if denied_pids:
             await self._engine.run(self._container, [SHELL, "-c", f"kill -{int(number)} {' '.join(denied_pids)}"], [])
 
     async def _relay_output(self, reader: asyncio.StreamReader) -> None:
-        """Forward the command's output to the attached clients until it ends, and then publish the exit status."""
+        """Forward all of the command's output to the attached clients, and then set `ended` to the exit status."""
         status = None
         try:
             with suppress(OSError):
@@ -155,7 +155,7 @@ class DockerSession(AttachableIO):
             while (exec_info := await self._engine.inspect_exec(self._exec_id)) and exec_info["ExitCode"] is None:
                 await asyncio.sleep(_POLL_SECONDS)
             # Encode the status as waitpid(2) does: an exit code in the second byte, a signal in the first. If the
-            # engine no longer knows the command, it was killed together with its container.
+            # engine no longer knows the command, the command was killed together with its container.
             status = exec_info["ExitCode"] << 8 if exec_info else signal.SIGKILL.value
         finally:
             self._writer.close()

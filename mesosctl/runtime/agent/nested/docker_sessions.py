@@ -1,8 +1,8 @@
 """Keeps track of the agent's sessions in Docker containers.
 
 A session is an extra command that a client runs inside a task's container, for example with `mesos task exec`. The
-agent's API treats it as a nested container with an id of its own. In a Docker container, the engine runs the command
-(see `DockerSession`).
+agent's API treats a session as a nested container with an id of its own. If the task runs in Docker, the Docker engine
+runs the command (see `DockerSession`).
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ _CLOSE_SECONDS = 5.0
 
 
 class DockerSessions:
-    """The sessions in Docker containers, indexed by full name: the ids of a session's parents and its own, with dots.
+    """The sessions in Docker containers, indexed by their full name, such as `PARENT_ID.SESSION_ID`.
 
-    The methods mirror those of `NestedContainers` and raise the same errors.
+    `NestedContainers` does this job outside Docker. Methods with the same name behave alike, and raise the same errors.
     """
 
     def __init__(self, engine: Engine) -> None:
@@ -34,9 +34,9 @@ class DockerSessions:
         self._launching: dict[str, asyncio.Task[None]] = {}
 
     async def launch(self, container_id: ContainerID, command: CommandInfo, info: ContainerInfo | None) -> bool:
-        """Start a session in the Docker container that is the outermost parent of `container_id`.
+        """Start a session. It runs in the Docker container of the top-level ancestor of `container_id`.
 
-        Return False if the session already exists. Raises LaunchError.
+        Returns False if the session already exists. Raises LaunchError.
         """
         name = name_of(container_id)
         if name in self._sessions or name in self._launching:
@@ -87,5 +87,5 @@ class DockerSessions:
                 await asyncio.gather(*(session.close() for session in running), return_exceptions=True)
 
     def forget_within(self, root: str) -> None:
-        """Forget the sessions in the Docker container with the Mesos id `root`, which has ended."""
+        """Forget the sessions of a Docker container that has ended. `root` is that container's id in Mesos."""
         self._sessions = {name: session for name, session in self._sessions.items() if not name.startswith(f"{root}.")}

@@ -1,8 +1,9 @@
 """Builds the command prefix that moves a new process into a running container.
 
-The agent uses it to start a nested container within its parent. The prefix is a chain of shell snippets and programs of
-util-linux (`nsenter`, `setpriv`). They join the container's control groups and namespaces, switch to its user, and then
-execute the actual command. A container without control groups or namespaces of its own needs no prefix.
+The agent uses this prefix to start a nested container within its parent. The prefix is a chain of shell snippets and
+programs of util-linux (`nsenter`, `setpriv`). The chain joins the container's control groups and namespaces, switches
+to the container's user, and then executes the actual command. No prefix is needed if the container has neither control
+groups nor namespaces of its own.
 """
 
 from __future__ import annotations
@@ -25,12 +26,13 @@ shift
 exec "$@\""""
 """A shell program that joins the control groups listed before `--`, and executes the remaining arguments.
 
-It prefers the file `tasks` of cgroup v1, through which joining is faster (see `runtime/process/spawn.py`).
+Writing 0 to a group's file moves the writer into the group. The file `tasks` of cgroup v1 is preferred, because writing
+to `cgroup.procs` takes a slow, global lock.
 """
 _CHANGE_DIRECTORY = 'cd "$1" && shift && exec "$@"'
 _VARIABLE_NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _HIDDEN_PREFIX = "MESOS_HELD_"
-"""The container's environment variables carry this prefix until the process has switched to the container's user."""
+"""This is put before the name of each of the container's environment variables, until the user has been switched."""
 
 
 @dataclass(frozen=True)
@@ -40,10 +42,11 @@ class ContainerEntry:
     command: list[str]
     """The prefix to put before the actual command."""
     environment: dict[str, str]
-    """The environment with which to start the prefix. Its last step restores the container's own variables."""
+    """The environment for starting `command`. The last step of `command` restores the container's own variables."""
     is_forking: bool
-    """Whether the actual command becomes a child of the started process, as it does when a PID namespace is entered.
-    Signals must then be sent to the child.
+    """Whether the actual command runs as a child of the started process.
+
+    This happens when `nsenter` enters a PID namespace, because it then forks. Signals must be sent to the child.
     """
 
 
@@ -63,6 +66,7 @@ def build_entry(
     if namespaces:
         command += ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for name, option in namespaces.items()), "--"]
         command += ["/bin/sh", "-c", _CHANGE_DIRECTORY, "sh", directory]
+    # The result has the uid (`user`) and the gid (`group`). It is empty if the user need not be switched.
     if user_ids := build_user_arguments(user):
         command += ["setpriv", f"--reuid={user_ids['user']}", f"--regid={user_ids['group']}", "--init-groups", "--"]
 

@@ -15,7 +15,7 @@ from mesosctl.runtime.protocol.basics import ContainerID
 
 
 class NestedGroups:
-    """Access to the control groups of nested containers. Without isolators, no container has any."""
+    """Access to the control groups of nested containers. If there are no isolators, containers have no groups."""
 
     def __init__(self, isolators: Sequence[Isolator] = ()) -> None:
         self._isolators = isolators
@@ -23,8 +23,8 @@ class NestedGroups:
     def create(self, container_id: ContainerID, held: Holding | None) -> None:
         """Create the groups of a container. Raises OSError.
 
-        `held` has the CPUs and memory for a container with limits of its own, and is None for one that shares its
-        parent's limits.
+        `held` has the container's CPUs and memory. It is None if the container has no limits of its own, and shares its
+        parent's.
         """
         for isolator in self._isolators:
             isolator.prepare_nested(_make_group_name(container_id), held)
@@ -35,7 +35,7 @@ class NestedGroups:
         return list(dict.fromkeys(path for isolator in self._isolators for path in isolator.list_cgroups(name)))
 
     def processes(self, container_id: ContainerID) -> set[int] | None:
-        """Return all processes of a container, or None if it has no group of its own."""
+        """Return the pids of all processes of a container, or None if the container has no group of its own."""
         answers = (isolator.list_processes(_make_group_name(container_id)) for isolator in self._isolators)
         return next((pids for pids in answers if pids is not None), None)
 

@@ -21,9 +21,9 @@ from mesosctl.runtime.protocol.containers import TTYInfo
 
 _CHUNK_BYTES = 64 * 1024
 _MAX_BUFFERED_RECORDS = 64
-"""How many chunks of output ("records") are buffered for a client at most."""
+"""The most records that are buffered for one client. A record is a message with one chunk of output."""
 END_OF_INPUT = b"\x04"
-"""Ctrl-D, at which a terminal reports the end of input."""
+"""Ctrl-D, which makes a terminal report the end of input."""
 
 Data = ProcessIO.Data
 
@@ -45,15 +45,17 @@ class ContainerEnds:
 class AttachableIO(ABC):
     """The input and output of a container, as attached clients see them.
 
-    This class distributes the output to one queue per client. A subclass connects it to the container's processes.
+    This class distributes the output to one queue per client. A subclass reads the output from the container's
+    processes, and writes the input to them.
     """
 
     def __init__(self, *, is_terminal: bool) -> None:
         self.is_terminal = is_terminal
         self.input_taken = False
-        """Whether a client is attached to the input. Only one may be at a time."""
+        """Whether a client is attached to the input. Only one client may be attached to it at a time."""
         self._client_queues: set[asyncio.Queue[ProcessIO | None]] = set()
-        # This queue collects the output until the first client attaches and takes it over. It is None afterwards.
+        # This queue collects the output until the first client attaches. That client takes the queue over, and the
+        # attribute becomes None.
         self._first_client_queue: asyncio.Queue[ProcessIO | None] | None = asyncio.Queue(_MAX_BUFFERED_RECORDS)
         self._client_queues.add(self._first_client_queue)
         self._finished = False
@@ -110,8 +112,10 @@ class Switchboard(AttachableIO):
     def __init__(self, tty: TTYInfo | None, user: str | None, keep: Callable[[str], BinaryIO] | None) -> None:
         """Open a terminal if `tty` is given, otherwise pipes, and start to relay the output.
 
-        The terminal is owned by `user`. `keep` is a function that opens the file "stdout" or "stderr" in the sandbox,
-        which keeps a copy of the output. If `keep` is None, no copy is written. Raises OSError and LookupError.
+        The terminal is owned by `user`. The attribute `ends` has the descriptors to pass to the container.
+
+        `keep` is a function that opens the sandbox's file "stdout" or "stderr", which then keeps a copy of the output.
+        If `keep` is None, no copy is written. Raises OSError and LookupError.
         """
         super().__init__(is_terminal=tty is not None)
         self._input_open = True
@@ -211,10 +215,11 @@ async def _read_chunks(descriptor: int) -> AsyncIterator[bytes]:
 
 
 async def _wait_until_ready(descriptor: int, *, write: bool = False) -> None:
-    """Wait until a descriptor can be read or written."""
+    """Wait until a descriptor can be read or, with `write`, until it can be written."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
-    # A terminal has one descriptor for both directions. The loop registers readers and writers separately.
+    # A terminal has one descriptor for both directions. Waiting to read and to write at the same time still works,
+    # because the loop registers readers and writers separately.
     add, remove = (loop.add_writer, loop.remove_writer) if write else (loop.add_reader, loop.remove_reader)
     add(descriptor, ready.set)
     try:
