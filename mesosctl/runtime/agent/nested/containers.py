@@ -245,7 +245,7 @@ class NestedContainers:
                 self._secrets.remove(name)
         return True
 
-    def recover(self, roots: Collection[str]) -> None:
+    def recover(self, running_root_ids: Collection[str]) -> None:
         """Take over the containers that were recorded on disk before the agent restarted.
 
         `running_root_ids` are the container ids of the executors that are still running. Any container that is not
@@ -268,7 +268,7 @@ class NestedContainers:
                 container.has_first_process = False
                 self._destroy(container)
                 self._secrets.remove(name_of(record.id))
-                if root_of(record.id).value in roots:
+                if root_of(record.id).value in running_root_ids:
                     self._containers[name_of(record.id)] = container
                     container.ended.set_result(self._checkpoint.read_status(name_of(record.id)))
                 else:
@@ -276,7 +276,7 @@ class NestedContainers:
                 continue
 
             self._watch(container)
-            if record.is_attachable or root_of(record.id).value not in roots:
+            if record.is_attachable or root_of(record.id).value not in running_root_ids:
                 log.warning("Killing leftover container %s", name_of(record.id))
                 self._destroy(container)
 
@@ -340,8 +340,8 @@ class NestedContainers:
         if not self.find(container_id).ended.done():
             raise RunningError("Nested container has not terminated yet")
         name = name_of(container_id)
-        for member in [name, *self._list_names_within(name)]:
-            self._forget(member)
+        for forgotten_name in [name, *self._list_names_within(name)]:
+            self._forget(forgotten_name)
 
     def destroy_within(self, name: str) -> None:
         """Kill all containers that are nested, at any depth, in the container `name`."""
@@ -460,17 +460,17 @@ class NestedContainers:
         # If needed, prefix the command with the programs that join the control groups and the parent's namespaces.
         parent_pid, user = surroundings.inside, surroundings.user
         groups = self._groups.directories(container_id)
-        container_entry = None
+        entry_prefix = None
         if parent_pid:
-            container_entry = build_entry(parent_pid, groups, surroundings.directory, user, surroundings.environment)
+            entry_prefix = build_entry(parent_pid, groups, surroundings.directory, user, surroundings.environment)
 
         spawn_surroundings = surroundings
-        if container_entry:
-            arguments = [*container_entry.command, executable, *arguments[1:]]
-            executable = container_entry.command[0]
+        if entry_prefix:
+            arguments = [*entry_prefix.command, executable, *arguments[1:]]
+            executable = entry_prefix.command[0]
             # These programs start as the agent's user, and switch to the container's user themselves.
             user = None
-            spawn_surroundings = replace(surroundings, environment=container_entry.environment)
+            spawn_surroundings = replace(surroundings, environment=entry_prefix.environment)
 
         preparations = [adopt_orphans] if needs_subreaper else []
         if self._is_confined_user(surroundings.user):
@@ -489,7 +489,7 @@ class NestedContainers:
                 self._open_stdin(container_id, surroundings) as stdin,
             ):
                 pid = spawn(stdin.fileno(), stdout.fileno(), stderr.fileno())
-        is_forking = container_entry is not None and container_entry.is_forking
+        is_forking = entry_prefix is not None and entry_prefix.is_forking
         return NestedContainer(
             id=container_id,
             surroundings=surroundings,
