@@ -1,10 +1,10 @@
 """Declares the top-level keys of an inventory that list hosts by role, such as `masters` and `agents`.
 
-These keys have no fields in the model, because `mesosctl.inventory.lists` turns them into the hosts of the cluster. The
-module also finds them in a parsed YAML document, under any of their accepted spellings.
+The cluster has no fields for these keys, because the lists are turned into the cluster's hosts while the file is read.
+This module also finds the keys in a parsed YAML document, under any of their accepted spellings.
 
-A `HostEntry` is one host as such a list has it, for example `big=admin@10.0.0.22`. A `Mark` is a position in the file.
-The `entries` of a YAML mapping are something else: for each key, the pair of the key's node and the value's node.
+A `HostEntry` is one host in such a list, for example `big=admin@10.0.0.22`. In the parsed YAML, a node's `mark` is its
+position in the file, and a mapping's `entries` maps each key to the pair (key node, value node).
 """
 
 from __future__ import annotations
@@ -35,12 +35,13 @@ ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
 ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
 """The roles whose name is also the key of a section of settings, such as `ingress`.
 
-If such a key holds a list instead of settings, the list is taken as the role's hosts.
+An operator may write `ingress: [10.0.0.11]` and mean `ingresses`. So if such a key has a list instead of settings, the
+list is read as the role's hosts.
 """
 
 
 class HostList(ListOf):
-    """The kind of value that lists hosts. Each host is read together with its position, and ranges are expanded."""
+    """The type of an inventory value that lists hosts. It reads each host with its position, and expands ranges."""
 
     def __init__(self) -> None:
         super().__init__(HostEntryKind(), example="10.0.0.11, 10.0.0.12")
@@ -64,9 +65,9 @@ class HostList(ListOf):
         return tuple(hosts_with_marks)
 
     def _read_entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
-        """Return the hosts of one item of the list.
+        """Return the host entries for one item of the list, or `INVALID`. A range yields several entries.
 
-        An item that is a mapping is reported as an error, together with the host entry that was probably meant.
+        An item must not be a mapping. The error for a mapping suggests the host entry that was probably meant.
         """
         if not isinstance(item, nodes.Mapping):
             return self.item.read(item, (name,), reader)
@@ -117,7 +118,10 @@ def are_used(reader: SettingsReader) -> bool:
 
 
 def normalize_list_keys(root: nodes.Node) -> nodes.Node:
-    """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise the other `ALSO_SECTIONS`."""
+    """Return the document with `ingress: [HOST…]` renamed to `ingresses`, and likewise for the other `ALSO_SECTIONS`.
+
+    A document that has the mapping `hosts` uses no lists, and stays unchanged.
+    """
     if not isinstance(root, nodes.Mapping) or "hosts" in root.entries:
         return root
 
@@ -152,8 +156,8 @@ def find_list_key(root: nodes.Node | None, role: Role) -> str | None:
 
 
 def _lists_hosts(node: nodes.Node) -> bool:
-    """Whether a value is a list of hosts, or a text that looks like an address or like several hosts.
+    """Whether a value is a list, or a text that looks like an address or like several hosts.
 
-    A single plain word is not taken for a host, because it is more likely `true` or `off`.
+    A single plain word does not count as a host, because it is more likely a setting such as `true` or `off`.
     """
     return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

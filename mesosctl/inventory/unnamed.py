@@ -1,13 +1,12 @@
 """Derives a name for a cluster whose inventory has none.
 
-The name selects the cluster's state folder on the machine that runs mesosctl, which holds the cluster's CA and
-passwords. So no two clusters may get the same name. The name is a hash of this machine's id, the path of the file and
-the masters' addresses. Every command therefore finds the same name without writing anything, while a copy of the file
-gets a different name.
+The name selects the cluster's state folder on the machine that runs mesosctl. That folder holds the cluster's CA and
+passwords, so no two clusters may get the same name. The name is a hash of this machine's id, the inventory's path and
+the masters' addresses. Every command therefore arrives at the same name without storing anything, while a copy of the
+inventory gets a different name.
 
-The first command that changes the cluster writes the name into the file, and marks the name as taken (see
-`mesosctl.inventory.naming`). If the file later loses that line, its path and its masters still lead to the same
-cluster.
+The first command that changes the cluster writes the name into the inventory. If the operator later deletes that line,
+the inventory's path and masters still lead to the same cluster.
 
 A "server" is a host that runs ZooKeeper, a master or Marathon.
 """
@@ -25,15 +24,15 @@ from mesosctl.model.state import ClusterState, read_lines_or_empty, state_home
 
 
 def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
-    """Return the name that the inventory at `path` has had before, or else a new one that no other cluster has.
+    """Return the name that the inventory at `path` had before, or else a new name that no other cluster has.
 
-    `masters` are the addresses of its masters.
+    `masters` are the addresses of the masters in that inventory.
     """
     addresses = sorted(masters)
     real_path = os.path.realpath(path)
 
     # Look for a cluster that was used with this file, and that has one of these masters among its servers. Each state
-    # folder has a file that lists its inventories, and a cached record that lists the cluster's members.
+    # folder has a file with the paths of the cluster's inventories, and a cached "record" of the cluster's hosts.
     list_name = ClusterState(Path()).inventories.name
     for inventory_list in sorted(state_home().glob(f"*/{list_name}")):
         if real_path not in read_lines_or_empty(inventory_list):
@@ -43,7 +42,8 @@ def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
             # The folders of several clusters with the same name are NAME, NAME+2 and so on.
             return inventory_list.parent.name.partition("+")[0]
 
-    # Otherwise derive a name. If it already belongs to another cluster, try again with the next number in the hash.
+    # Otherwise derive a name. The hash includes a counter. If the name already belongs to another cluster, try again
+    # with the counter's next value.
     seed = os.fsencode("\n".join((_read_machine_id(), real_path, *addresses)))
     names = (f"mesos-{hashlib.sha256(b'%d %s' % (attempt, seed)).hexdigest()[:10]}" for attempt in count())
     return next(name for name in names if not _has_other_servers(ClusterState(state_home() / name), addresses))
@@ -51,7 +51,8 @@ def derive_provisional_name(path: Path, masters: Iterable[str]) -> str:
 
 def _has_other_servers(state: ClusterState, masters: list[str]) -> bool:
     """Return whether a state folder belongs to a cluster that has none of these masters among its servers."""
-    # Each line of the file `members` begins with the address of a server.
+    # The first command that changes a cluster writes the file `members`, to mark the name as taken. Each of its lines
+    # begins with the address of a server.
     servers = {line.partition(" ")[0] for line in read_lines_or_empty(state.members)}
     return bool(servers) and servers.isdisjoint(masters)
 

@@ -40,8 +40,8 @@ class BuildError(MesosctlError):
 def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progress, options: Sequence[str] = ()) -> None:
     """Build an image with `docker build`, and tag it. Raises BuildError.
 
-    `recipe` is a Dockerfile, or a tar archive with a Dockerfile and the files that it copies. `options` are additional
-    options for `docker build`.
+    `build_input` is a Dockerfile, or a tar archive with a Dockerfile and the files that it copies. `options` are
+    additional options for `docker build`.
     """
     phases = {
         "Get:": "downloading packages",
@@ -50,7 +50,8 @@ def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progres
         "Successfully built": "the image is ready",
     }
 
-    # The classic builder needs no plug-in, and with the host's network no bridge is needed.
+    # Build on this machine's own network, because the Docker engine that mesosctl starts has no default bridge.
+    # DOCKER_BUILDKIT=0 selects the classic builder, which needs no plug-in.
     options = ["--network", "host", "--force-rm", *docker.make_cpu_share_options(), *options]
     run_step(
         docker.command("build", *options, "--tag", tag, "-"),
@@ -71,9 +72,9 @@ def run_step(
 ) -> None:
     """Run one command of an image build, and append its output to the build log.
 
-    `phases` maps the prefix of an output line to a progress message, which is reported when the first such line
-    appears. If the command fails, BuildError is raised with the last error message in the output, or else with its last
-    line.
+    `phases` maps the prefix of an output line to a progress message. The message is reported when the first such line
+    appears. If the command fails, BuildError is raised. It quotes the last error message in the output, or else the
+    output's last line.
     """
     unreported_phases = dict(phases)
     last_line = last_error = ""

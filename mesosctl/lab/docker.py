@@ -59,9 +59,12 @@ class DockerEngine:
     def make_cpu_share_options(self) -> list[str]:
         """Return the docker options that give a container as much CPU time as two ordinary processes get.
 
-        By default all containers share Docker's control group, which gets only as much CPU time as one process. A lab
-        would then stall on a busy machine. No options are returned for Docker's systemd driver: systemd puts the
-        machine's other processes into groups too, and that driver does not accept `/` as the parent group.
+        By default all containers share Docker's control group, and that whole group gets only as much CPU time as one
+        process. A lab would then stall on a busy machine. So the options put each container directly under the root
+        group.
+
+        No options are returned if Docker uses systemd to manage its control groups. They are not needed there, because
+        systemd puts the machine's other processes into groups too. And Docker would not accept `/` as the parent group.
         """
         if self.run("info", "--format", "{{.CgroupDriver}}") != "cgroupfs":
             return []
@@ -101,7 +104,7 @@ OWN_ENGINE = DockerEngine(f"unix://{SOCKET}")
 
 INSTALL_COMMAND = "apt-get install docker.io mmdebstrap debian-archive-keyring"
 PROCESS_SHARES = 1024
-"""The CPU shares of a process that is outside all control groups."""
+"""The CPU shares that the kernel gives to a single process in the root control group."""
 START_TIMEOUT = 60.0
 """How many seconds to wait for our own engine to start or to stop."""
 
@@ -117,8 +120,8 @@ def require_root_and_docker() -> None:
 def find_running_engine() -> DockerEngine | None:
     """Return the engine that the labs use, or None if no engine is running yet.
 
-    Our own engine is preferred. If it is stopped but still has labs, as after a reboot, it is started again. Otherwise
-    the machine's default engine is used. Raises RefusedError if this machine cannot host a lab at all.
+    Our own engine is preferred. If our own engine is stopped but still has labs, as after a reboot, it is started
+    again. Otherwise the machine's default engine is used. Raises RefusedError if this machine cannot host a lab at all.
     """
     require_root_and_docker()
     if SOCKET.exists() and OWN_ENGINE.is_responding():
@@ -161,8 +164,8 @@ def _start_own_engine(progress: Progress) -> DockerEngine:
     for folder in (DATA_DIR, RUN_DIR):
         folder.mkdir(parents=True, exist_ok=True)
     if not _has_labs():
-        # dockerd 20.10 panics at its start if it was killed while it created or removed a network. Without labs, its
-        # stored networks are not needed.
+        # dockerd 20.10 panics at its start if it was killed while it created or removed a network. To recover from
+        # that, delete its stored networks whenever no lab needs them.
         shutil.rmtree(DATA_DIR / "network", ignore_errors=True)
 
     log = MACHINE_STATE / "dockerd.log"

@@ -1,8 +1,7 @@
 """The `Lab` class, which runs programs on a lab's hosts and simulates power and network failures.
 
 A lab is a group of throw-away hosts that run as Docker containers on this machine. `lifecycle.py` creates and finds
-labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts. Nothing here prints or caches
-anything: every call asks the Docker engine again.
+labs. A "cut" is a firewall rule that blocks the traffic between two of the hosts.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ START_TIMEOUT = 300.0
 CUTS_FILE = "/etc/mesosctl-lab/cuts"
 """The file on each host that lists the addresses whose traffic the host drops.
 
-The host's `lab-cuts` script applies it, also at boot.
+The host's script `lab-cuts` turns this file into firewall rules. The script also runs at every boot.
 """
 
 
@@ -55,13 +54,13 @@ class Lab:
     docker: DockerEngine
     state: LabState
     release: str = Release.BOOKWORM
-    """The Debian release of the hosts, or the name of the user's image that they were made from."""
+    """The Debian release of the hosts. For hosts that were made from a user's Docker image, the name of that image."""
 
     @property
     def key(self) -> Path:
-        """The private key that every host accepts for the users root, `ops` and `opw`.
+        """The private SSH key that every host accepts for the users root, `ops` and `opw`.
 
-        `ops` may use sudo without a password, and `opw` with one.
+        The user `ops` may use sudo without a password, whereas `opw` needs a password.
         """
         return self.state.key
 
@@ -77,7 +76,7 @@ class Lab:
             ) from error
 
     def read_inventory(self) -> str:
-        """Return the text of the inventory that `up` wrote. Raises LabError if `up` failed before writing it."""
+        """Return the text of the lab's inventory. Raises LabError if `mesosctl lab up` failed before writing it."""
         try:
             return self.state.inventory.read_text()
         except FileNotFoundError as error:
@@ -108,7 +107,8 @@ class Lab:
     def cut_power(self, *names: str) -> None:
         """Stop hosts as a power cut would.
 
-        Their outgoing packets are dropped first, so that other hosts only see silence.
+        The hosts' outgoing packets are dropped first. Other hosts therefore see only silence, and no closed
+        connections.
         """
         drop_outgoing = ("iptables", "--table", "raw", "--insert", "OUTPUT", "--jump", "DROP")
         run_on_hosts(
@@ -153,7 +153,7 @@ class Lab:
     def _apply_cuts(self, hosts: Iterable[LabHost], cuts: dict[str, list[str]]) -> None:
         """Store `cuts` as the lab's network cuts, and apply them on `hosts`.
 
-        A host that is off applies them at its next boot.
+        A host that is off applies the cuts at its next boot.
         """
         self.state.write(self.state.cuts, json.dumps(cuts))
 

@@ -3,10 +3,11 @@
 There are two host images for each Debian release, and one image for apps:
 
 - `plain` is a minimal Debian server, made with mmdebstrap.
-- `baked` is `plain` plus the packages that `mesosctl bootstrap` installs, so that five hosts are set up in seconds.
-- The nginx image holds Debian's nginx and little else. It replaces the image that a registry would provide.
+- `baked` is `plain` plus the packages that `mesosctl bootstrap` would install. Bootstrap then takes only seconds.
+- The nginx image has Debian's nginx and little else. It lets a lab run an example app without access to a registry.
 
-Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes.
+Each tag contains the hash of all inputs (the "recipe"), so an image is rebuilt only when its recipe changes. A
+`PackageSource` is a Debian release, together with the apt sources and settings for downloading its packages.
 """
 
 from __future__ import annotations
@@ -69,16 +70,16 @@ BAKED_PACKAGES = [
     "unbound",
 ]
 UNUSED_UNITS = ["haproxy.service", "unbound.service", "unbound-resolvconf.service"]
-"""The units that the baked image disables.
+"""The systemd units that the baked image disables.
 
-Their packages enable them, but mesosctl runs these programs in units of its own.
+Debian's packages enable these units, but mesosctl runs HAProxy and Unbound in units of its own.
 """
 ALSO_BAKED = {Release.TRIXIE: ["docker-cli"]}
 """Additional packages for the baked image, which exist only in some releases."""
 MERGED_USR = Path("/usr/share/mmdebstrap/hooks/maybe-merged-usr")
 """An mmdebstrap hook that lays out /usr as Debian's installer does.
 
-Without it, apt would install the package that converts the old layout, and perl with it.
+Without the hook, apt would install a package that converts the old layout, and that package depends on perl.
 """
 
 
@@ -92,8 +93,8 @@ def ensure_debian_image(
 ) -> str:
     """Return the name of the host image of this kind and release, and build it first if it is missing or outdated.
 
-    The caller must hold the lock `labs`, so that two builds do not collide. Raises BuildError or DockerError, and
-    RefusedError if mmdebstrap is missing.
+    The caller must hold the machine-wide lock named `labs`, so that two builds do not collide. Raises BuildError or
+    DockerError if the build fails, and RefusedError if mmdebstrap is missing.
     """
     source = find_package_source(release=release)
     tags = compute_tags(source)
@@ -112,7 +113,7 @@ def ensure_debian_image(
 
 
 def compute_tags(source: PackageSource) -> dict[ImageKind, str]:
-    """Return the names of the plain and the baked image that the current recipe builds from a package source."""
+    """Return the tags that up-to-date plain and baked images have for this package source."""
     plain = f"{REPOSITORY}:plain-{_hash_plain_recipe(source)}"
     baked = f"{REPOSITORY}:baked-{recipe_hash(plain, _render_baked_dockerfile(plain, source.release))}"
     return {ImageKind.PLAIN: plain, ImageKind.BAKED: baked}

@@ -16,9 +16,9 @@ SERVERS = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
 def assign_roles(count: int) -> list[tuple[Role, ...]]:
     """Return the roles of each of `count` hosts, in order.
 
-    The first three hosts are servers (ZooKeeper, master and Marathon), or only the first one if there are fewer than
-    three. The others are agents. If no host is left to be an agent, the servers are agents too, so that every lab can
-    run apps.
+    The first three hosts are servers, which run ZooKeeper, a master and Marathon. A lab with fewer than three hosts has
+    only one server. The other hosts are agents. If no host is left to be an agent, the servers are agents too, so that
+    every lab can run apps.
     """
     servers = 3 if count >= 3 else 1
     if count == servers:

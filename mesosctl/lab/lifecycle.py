@@ -79,9 +79,11 @@ def up(
 ) -> Lab:
     """Create a lab, wait until all its hosts answer over SSH, and return it.
 
-    If a lab with this name and these parameters is already running, it is returned instead. A `BAKED` image has the
-    cluster's packages preinstalled, and a `PLAIN` one does not. When `release` is a user's own image, `image` is
-    ignored and the hosts are plain.
+    If a lab with this name and these parameters is already running, that lab is returned instead.
+
+    `hosts` is the number of hosts. A `BAKED` image has the cluster's packages preinstalled, and a `PLAIN` image does
+    not. `release` is the hosts' operating system: either a Debian release, or a Docker image that the user has chosen.
+    With the user's image, `image` is ignored and nothing is preinstalled.
 
     Raises RefusedError if this machine cannot host the lab, or if an existing lab of this name differs, is incomplete
     or has stopped hosts. Raises LabError if a host does not come up. May also raise UsageError, BuildError or
@@ -96,7 +98,8 @@ def up(
     if isinstance(release, UserImage):
         image = ImageKind.PLAIN
 
-    require_root_and_docker()  # before the lock, which only root can take
+    # Check this before taking the lock, which would fail with a less helpful error for any user but root.
+    require_root_and_docker()
     with hold_machine_lock("labs", lambda: progress("waiting for another lab to start")):
         docker = ensure_engine(progress)
         if name in _list_lab_names(docker):
@@ -116,13 +119,15 @@ def down(name: str) -> bool:
 
     If mesosctl started a private Docker engine for labs, that engine is stopped with the last lab.
     """
-    # This also refuses a machine that cannot run labs. It comes before the lock, which only root can take.
+    # `find_running_engine` raises RefusedError for any user but root. Call it before taking the lock, which would fail
+    # with a less helpful error.
     if not find_running_engine():
         lab_state(name).remove()
         return False
 
     # Look the engine up again under the lock, because the removal of another lab may have stopped it meanwhile. The
-    # lock also prevents the engine from being stopped while it removes a network. It would not start again after that.
+    # lock also keeps other processes from stopping the engine while it removes our network. An engine that is stopped
+    # at that moment cannot start again.
     with hold_machine_lock("labs", lambda: None):
         docker = find_running_engine()
         exists = docker is not None and name in _list_lab_names(docker)
@@ -198,7 +203,8 @@ def _start_host_container(
 ) -> None:
     """Create and start the container of a host.
 
-    It gets all available capabilities, its own control groups, and a volume for the Docker engine that runs inside it.
+    The container gets all available capabilities and its own control groups. It also gets a volume for the Docker
+    engine that runs inside it.
     """
     labels = {**lab_labels, f"{LABEL}.host": host.name, f"{LABEL}.address": host.address}
     volume = f"type=volume,source={host.container},target=/var/lib/docker,volume-label={LABEL}={lab}"
@@ -231,9 +237,10 @@ def _start_host_container(
 
 
 def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
-    """Replace the /etc/hosts that Docker wrote with the one that a Debian or Ubuntu installer would write.
+    """Replace the /etc/hosts that Docker wrote with the file that a Debian or Ubuntu installer would write.
 
-    Docker's file resolves the host's own name to its network address, which hides mistakes that occur on real machines.
+    Docker's file resolves the host's own name to its network address, whereas real machines often resolve it to
+    127.0.1.1. With Docker's file, a lab would hide the problems that this causes.
     """
     content = INSTALLERS_HOSTS_FILE.format(name=host.name)
     script = "cat >/etc/hosts && chmod 0644 /etc/hosts"
@@ -241,7 +248,10 @@ def _write_hosts_file(docker: DockerEngine, host: LabHost) -> None:
 
 
 def _check_reusable(lab: Lab, count: int, kind: ImageKind, release: str) -> Lab:
-    """Return an existing lab if it is complete, matches the request and all its hosts run. Else raise RefusedError."""
+    """Return an existing lab if it can be reused, and otherwise raise RefusedError.
+
+    The lab must be complete and match the request, and all its hosts must be running.
+    """
     removal_advice = f"remove it with: mesosctl lab down --name {lab.name}"
     if not lab.state.inventory.exists():
         raise RefusedError(f"the lab {lab.name} was started but not finished", fix=removal_advice)
@@ -271,7 +281,7 @@ def _inspect_lab(docker: DockerEngine, name: str) -> Lab:
     for container, status, host, address, image, release in (row.split("\t") for row in rows):
         hosts.append(LabHost(name=host, address=address, container=container, running=status == "running"))
         images.append(image)
-        # Labs from earlier releases of mesosctl do not have the release label.
+        # Labs from earlier releases of mesosctl have no release label. They always ran Debian bookworm.
         releases.append(release or Release.BOOKWORM)
     hosts.sort(key=lambda host: int(host.name[1:]))  # the names are h1, h2 …
 

@@ -16,7 +16,10 @@ from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import Progress, hold_machine_lock
 
 NGINX = "nginx"
-"""The image of the example app in the guide. If this machine has no such image, one is built from Debian's nginx."""
+"""The image of the example app in mesosctl's documentation.
+
+If this machine has no such image, mesosctl builds a substitute from Debian's nginx package.
+"""
 
 
 def load(lab: Lab, image: str, names: Sequence[str] = (), progress: Progress = lambda text: None) -> list[LabHost]:
@@ -63,7 +66,8 @@ def _copy_image_to_host(lab: Lab, source: str, image: str, host: LabHost) -> Non
         subprocess.Popen(lab.docker.command("save", source), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as save,
         subprocess.Popen(receive, stdin=save.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as load,
     ):
-        # With this copy of the pipe closed, `docker save` notices if `docker load` exits early.
+        # Close our own copy of the pipe's reading end. Otherwise `docker save` would block if `docker load` exits
+        # early.
         if save.stdout:
             save.stdout.close()
         error_output = load.communicate()[1].decode(errors="replace").strip()

@@ -1,8 +1,8 @@
 """Reads the facts about this machine that matter for running a lab on it.
 
-A lab is a group of throw-away hosts that run as Docker containers. Before `lifecycle.py` starts them, it needs to know
-which networks are in use, which name servers and Linux capabilities they can have, and how many of them the kernel's
-limits allow.
+A lab is a group of throw-away hosts that run as Docker containers. Before the hosts are started, mesosctl must know
+which networks are already in use, and how many hosts the kernel's limits allow. It must also know which name servers
+and Linux capabilities the hosts can get.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ from collections.abc import Sequence
 from pathlib import Path
 
 RESOLV_CONF = (Path("/etc/resolv.conf"), Path("/run/systemd/resolve/resolv.conf"))
-"""The files to look for name servers in. In the second, systemd-resolved lists the servers behind its 127.0.0.53."""
+"""The files that are searched for name servers, in this order.
+
+With systemd-resolved, the first file only names the local address 127.0.0.53, and the second has the real servers.
+"""
 CAP_SYS_RESOURCE = 24
 """The capability's bit number in linux/capability.h."""
 MAX_INOTIFY = Path("/proc/sys/fs/inotify/max_user_instances")
 INOTIFY_PER_HOST = 9
-"""How many inotify instances a lab host needs. They all count towards the limit of this machine's root.
+"""How many inotify instances a lab host needs. They all count towards the limit for root on this machine.
 
 A host's systemd, D-Bus, logind and containerd take 8, and a login briefly takes one or two more.
 """
@@ -42,10 +45,11 @@ def list_routed_networks() -> list[ipaddress.IPv4Network]:
 
 
 def read_usable_resolv_conf(files: Sequence[Path] = RESOLV_CONF) -> str:
-    """Return this machine's resolv.conf for use on lab hosts, or "" if they could not reach its name servers.
+    """Return this machine's resolv.conf for use on lab hosts, or "" if the hosts could not reach its name servers.
 
-    With "", the hosts fall back to Docker's own name server. That is less realistic, because it resolves the names of
-    the lab's hosts, which most real name servers would not.
+    A container cannot reach a name server at this machine's loopback address. If the result is "", the hosts fall back
+    to Docker's own name server. That is less realistic: Docker resolves the names of the lab's hosts, and most real
+    name servers would not.
     """
     for file in files:
         text = file.read_text() if file.exists() else ""

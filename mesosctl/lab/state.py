@@ -1,7 +1,8 @@
 """The files and locks of labs, which are groups of throw-away hosts that run as containers on this machine.
 
-Each lab has a folder that only root can read, with its SSH key, its hosts' public keys and its inventory. The list of
-its hosts is not stored here. The Docker engine knows it from the containers' labels, even after a crash.
+Each lab has a folder that only root can read, with its SSH key, its hosts' public keys and its inventory. The list of a
+lab's hosts is not stored here. It is read from the labels of the Docker containers, which are correct even after a
+crash.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class LabState:
 
     @property
     def key(self) -> Path:
-        """The private SSH key that every host of the lab accepts for the users root, `ops` and `opw`."""
+        """The private SSH key that every host of the lab accepts, for root and for the sudo users `ops` and `opw`."""
         return self.directory / "key"
 
     @property
@@ -74,7 +75,7 @@ class LabState:
 
 
 def lab_state(name: str) -> LabState:
-    """Return the files of the lab with this name. They are kept next to the state of the clusters."""
+    """Return the paths of a lab's files. They are in the same folder tree in which mesosctl stores clusters' state."""
     return LabState(state_home() / "labs" / name)
 
 

@@ -1,8 +1,8 @@
 """Builds the image for lab hosts from any Docker image that has apt or dnf, for `mesosctl lab up --from IMAGE`.
 
-A lab is a group of throw-away hosts that run as containers on this machine. The user's image gets the packages of a
-minimal server, from its own repositories. It gets nothing that `mesosctl bootstrap` installs, because the purpose of
-such a lab is to test whether bootstrap can find and install those packages.
+A lab is a group of throw-away hosts that run as containers on this machine. The build adds the packages of a minimal
+server to the user's image, from that image's own repositories. It adds nothing that `mesosctl bootstrap` installs,
+because such a lab exists to test whether bootstrap can find and install those packages.
 """
 
 from __future__ import annotations
@@ -84,7 +84,8 @@ def _pull(docker: DockerEngine, image: UserImage, progress: Progress) -> str:
     try:
         docker.run("pull", "--quiet", image.name, timeout=PULL_TIMEOUT)
     except DockerError as error:
-        # mesosctl's private Docker engine runs only while there is a lab, so the advice says when it can be used.
+        # `docker.socket` is set if mesosctl has started a private Docker engine for labs. The user can load an image
+        # into that engine only while it runs, and it runs only while a lab exists.
         where = f" with DOCKER_HOST={docker.socket}, while another lab is up" if docker.socket else ""
         raise UsageError(
             f"the Docker engine has no image {image}, and cannot pull it: {error.what}",
