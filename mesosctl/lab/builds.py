@@ -37,7 +37,9 @@ class BuildError(MesosctlError):
     """An image that could not be built."""
 
 
-def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progress, options: Sequence[str] = ()) -> None:
+def build_image(
+    docker: DockerEngine, tag: str, build_input: bytes, progress: Progress, options: Sequence[str] = ()
+) -> None:
     """Build an image with `docker build`, and tag it. Raises BuildError.
 
     `build_input` is a Dockerfile, or a tar archive with a Dockerfile and the files that it copies. `options` are
@@ -58,7 +60,7 @@ def build_image(docker: DockerEngine, tag: str, recipe: bytes, progress: Progres
         phases=phases,
         progress=progress,
         environment={**os.environ, "DOCKER_BUILDKIT": "0"},
-        stdin=recipe,
+        stdin=build_input,
     )
 
 
