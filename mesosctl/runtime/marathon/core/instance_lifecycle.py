@@ -8,9 +8,9 @@ An instance's *condition* is the state of its current task:
 
     Scheduled → Provisioned → Staging → Starting → Running → Killing → ended (Failed, Killed, Gone …)
 
-A task can skip conditions, and can become Unreachable and come back. After the times in its app's
-`unreachableStrategy`, an unreachable instance is replaced (UnreachableInactive), and then removed. With the default
-strategy it is replaced at once, and `fallbacks.py` decides when it is removed.
+A task can skip conditions, and can become Unreachable and come back. An app's `unreachableStrategy` sets two delays.
+After the first, an unreachable instance becomes UnreachableInactive and is replaced. After the second, it is removed.
+With the default strategy it is replaced at once, and `fallbacks.py` decides when it is removed.
 
 An instance's *goal* determines what happens when its task has ended:
 
@@ -18,24 +18,20 @@ An instance's *goal* determines what happens when its task has ended:
     Stopped           it becomes Reserved: it keeps its volumes, and waits for `run_again`
     Decommissioned    it is removed, and its reservation is released
 
-Other words used here:
-
-    reservation    the resources and persistent volumes that are reserved for an instance on one agent
-    spare          a second reservation on another agent, to which the instance's volumes are being moved
-    hold           keeps an instance stopped while a client reads or fills its volumes
-    ingress, VIP   the cluster's load balancer, and a virtual IP address; both send clients to tasks
-    quiet          `put(…, quiet=True)` stores an instance without publishing an event
+A *reservation* is the resources and persistent volumes that are set aside for an instance on one agent. A *hold* keeps
+an instance stopped while a client reads or fills its volumes. `put(…, quiet=True)` stores an instance without
+publishing an event.
 
 Invariants:
 
-- An instance has one incarnation at a time, and each has its own task ids. So a late status of an earlier task cannot
-  change the instance.
+- An instance has one incarnation at a time, and each incarnation has its own task ids. So a late status of an earlier
+  task cannot change the instance.
 - A task that belongs to no instance is killed. So Marathon can give up a task that it cannot reach: the task is killed
   if it ever returns.
 - An update is acknowledged only when its consequences are stored. If the leader dies first, the agent repeats the
   update to the next leader.
-- Goals are stored, but kills and timers are not. A new leader derives them from the goal and the condition.
-- A kill is sent only when the goal is stored, so the next leader knows which instances are leaving.
+- Goals are stored, but kills and timers are not. A new leader derives both from the goal and the condition.
+- A kill is sent only when the goal is stored, so the next leader knows which instances are being stopped.
 """
 
 from __future__ import annotations
@@ -84,7 +80,7 @@ _replace = msgspec.structs.replace
 _DEFAULT_GRACE_SECONDS = 3.0
 """The grace period that an executor grants a task without a kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
-"""The final conditions that Marathon did not ask for. After one of them, the next task waits for the backoff."""
+"""The final conditions that Marathon did not ask for. After such an end, the next task waits for the backoff."""
 _LAST_TASK_FAILURE_STATES = frozenset(
     {
         TaskState.TASK_FAILED,
@@ -113,7 +109,7 @@ _BY_IMPORTANCE = (
     Condition.KILLED,
     Condition.FINISHED,
 )
-"""A pod's instance has the first of these conditions that one of its containers has."""
+"""The conditions of a pod's containers, most important first. The pod's instance takes the most important one."""
 _LOST = (Condition.DROPPED, Condition.GONE, Condition.UNKNOWN)
 _NOT_RUNNING_YET = (Condition.STAGING, Condition.STARTING)
 _ENDED_IN_LAUNCH = (
@@ -126,8 +122,8 @@ _ENDED_IN_LAUNCH = (
 class InstanceLifecycle:
     """Changes instances as their tasks change, and stops them on request.
 
-    `definition` returns the newest definition of an instance's app. `reconcile_soon` is called after a change that no
-    outside call has caused, such as the expiry of a timer.
+    `definition` returns the newest definition of an instance's app. `reconcile_soon` makes Marathon compare the changed
+    apps with their desired state. It is called after a timer has changed an instance.
     """
 
     def __init__(
@@ -163,7 +159,7 @@ class InstanceLifecycle:
     def resume(self, instance: Instance) -> None:
         """Take over an instance from the store as the new leader: resume its kill, or restart its health checks."""
         self._crashes.resume(instance)
-        # An instance from an earlier release may lack its host name, which is then taken from its running container.
+        # Older releases of mesosctl did not store a container's host name. Take it from the running container.
         if (with_hostname := with_running_hostname(instance)) is not instance:
             instance = with_hostname
             self._instances.put(instance, quiet=True)
@@ -175,8 +171,8 @@ class InstanceLifecycle:
             self.kill(instance)
         elif instance.condition is Condition.RUNNING:
             self._health.watch(instance)
-            # Health results are not stored, and `handle_status` ignores a reconciliation that repeats the last status.
-            # Without this, the result of an agent's check would stay unknown.
+            # Restore the result of the health check that the agent runs. Health results are not stored separately, and
+            # `handle_status` would ignore a status that only repeats the last status.
             if instance.task and instance.task.status:
                 self._health.record_agent_result(instance, instance.task.status)
 
@@ -199,15 +195,16 @@ class InstanceLifecycle:
             return
 
         task = next(task for task in instance.tasks if task.id == task_id)
-        # A reconciliation can overtake an update. Going back to Staging would let `check_overdue` kill a running task.
+        # The answer to a reconciliation can overtake an earlier update, which then arrives late. Ignore that update: if
+        # a running task went back to Staging, `check_overdue` would kill it.
         if condition in _NOT_RUNNING_YET and task.started_at is not None:
             acknowledge()
             return
 
         last_status = task.status
         status = _with_last_known_details(status, task)
-        # The answer to a reconciliation has no uuid and needs no acknowledgement. Storing those that bring no news
-        # would rewrite every instance at each reconciliation.
+        # The answer to a reconciliation has no uuid and needs no acknowledgement. Skip it if it brings no news.
+        # Otherwise every reconciliation would rewrite every instance in the store.
         if last_status is not None and status.uuid is None and _is_same(last_status, status):
             return
 
@@ -221,7 +218,7 @@ class InstanceLifecycle:
         condition = _combine_task_conditions(instance)
 
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
-            # Its agent will never make another offer, so the instance would wait for its volumes forever.
+            # The operator has declared the agent gone for good, so the instance would wait for its volumes forever.
             self._history.note_lost_volumes(instance)
             self._remove(_replace(instance, reservation=None), condition, acknowledge)
         elif condition.terminal:
@@ -249,9 +246,9 @@ class InstanceLifecycle:
             self._history.record_incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
 
     def kill(self, instance: Instance) -> None:
-        """Kill the instance's task. If the instance's goal is Running, it then gets a new task.
+        """Kill the instance's task. If the instance's goal is Running, the instance then gets a new task.
 
-        The task of an unreachable instance is given up instead.
+        If the instance is unreachable, its task is given up instead.
         """
         if instance.condition.unreachable:
             # No agent could confirm the kill, so a deployment would wait for it indefinitely.
@@ -278,7 +275,7 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def remove_ended(self, instance: Instance) -> None:
-        """Remove a fallback (see `fallbacks.py`) whose task must have ended, although the master has not said so."""
+        """Remove a replaced, unreachable instance whose task must have ended, although the master has not said so."""
         self._remove(instance, Condition.GONE)
 
     def suspend(self, instance: Instance) -> None:
@@ -295,10 +292,10 @@ class InstanceLifecycle:
         self.kill(instance)
 
     def run_again(self, instance: Instance, app: RunSpec) -> None:
-        """Queue a new task for a suspended instance. If its current task is still stopping, the new one follows it."""
+        """Queue a new task for a suspended instance. If its old task is still stopping, the new task waits for that."""
         instance = _replace(instance, goal=Goal.RUNNING)
         if instance.task is None:
-            # Record the sizes of the volumes now, while the instance still has the old definition that gives them.
+            # The sizes of the volumes may be known only from the old definition. Record them before it is replaced.
             instance = with_volumes(instance, recorded_volumes(instance))
             instance = _replace(instance, app=app, condition=Condition.SCHEDULED, since=self._clock.now())
         self._instances.put(instance)
@@ -316,21 +313,21 @@ class InstanceLifecycle:
     def check_overdue(self, seconds_in_sight: Callable[[Instance], float]) -> None:
         """Give up launches that the master never confirmed, and kill tasks that take too long to start.
 
-        `seconds_in_sight` returns for how long Marathon has been able to receive status updates of an instance.
+        `seconds_observable` returns for how long Marathon has been able to receive status updates of an instance.
         """
         for instance in self._instances.all():
             if instance.task is None:
                 continue
 
-            # Count only the time in which updates could arrive. A task that was starting when a master or Marathon went
-            # down may have been running, and filling its volume, ever since.
+            # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
+            # Marathon went down. It may have been running ever since, and must not be killed.
             waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
-                # The call that accepted the offer may have been lost. If the task starts after all, it belongs to no
-                # instance by then, and is killed.
+                # The call that accepted the offer may have been lost. If the task starts after all, it no longer
+                # belongs to an instance, and is killed.
                 self._handle_tasks_ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
-                # This task exists and holds resources, so the instance waits for its end before it gets another.
+                # This task exists and holds resources. So kill it, and launch the next task only when it has ended.
                 message = f"not running after {self._options.launch_timeout:g} s"
                 self._crashes.record_crash(instance, CrashKind.NOT_LAUNCHED, message)
                 self.kills.kill(instance)
@@ -340,9 +337,9 @@ class InstanceLifecycle:
     ) -> None:
         """Store the new condition of an instance that still has a task, then call `then`.
 
-        An instance that has become unreachable gets the timers of its `unreachableStrategy`, or is given up if it was
-        being stopped. If the instance is reachable, these timers are cancelled, and its health checks start once it
-        runs.
+        If the instance has become unreachable, start the timers of its `unreachableStrategy`. If it was being stopped
+        anyway, give it up instead. If the instance is reachable, cancel those timers, and start its health checks once
+        it runs.
         """
         now = self._clock.now()
         if instance.condition is Condition.UNREACHABLE_INACTIVE and condition is Condition.UNREACHABLE:
@@ -354,7 +351,8 @@ class InstanceLifecycle:
         updated = _replace(instance, condition=condition, since=instance.since if is_same_condition else now)
         if condition is Condition.UNREACHABLE:
             if not is_same_condition and updated.agent and updated.goal is Goal.RUNNING:
-                # Mesos' own message, "health check timed out", is about its pings. People would blame the app's checks.
+                # Do not use Mesos' message, "health check timed out". That refers to the master's pings of the agent,
+                # but users would blame the app's health checks.
                 message = f"instance on {updated.agent.host} became unreachable: the master lost contact with its agent"
                 self._history.record_incident(updated, EventKind.LOST, message)
 
@@ -365,8 +363,7 @@ class InstanceLifecycle:
 
             self._instances.put(updated, then, quiet=is_same_condition)
             self._unreachable.start_timers(updated)
-            # If the instance's host returns as a new agent, the only sign of that is an offer of the instance's
-            # volumes.
+            # The host may return as a new agent that still has the volumes. Marathon would see that only in an offer.
             if updated.reservation and not is_same_condition:
                 self._launcher.look_for_reservation()
             return
@@ -387,7 +384,7 @@ class InstanceLifecycle:
 
         `then` is called once the change is stored.
         """
-        # An unconfirmed reservation may never have been made, and the instance would wait forever for its offer.
+        # Drop an unconfirmed reservation. It may never have been made, and then no offer would ever contain it.
         kept_reservation = instance.reservation if instance.reservation and instance.reservation.confirmed else None
         is_suspended = instance.goal is Goal.STOPPED and (kept_reservation or instance.hold)
         stays = instance.goal is Goal.RUNNING or is_suspended
@@ -399,7 +396,8 @@ class InstanceLifecycle:
         self._note_outside_cause(instance, condition)
         self._forget(instance)
         now = self._clock.now()
-        # A requested kill causes no backoff. Exiting with 0 does, or a short command would restart without pause.
+        # A requested kill causes no backoff. An exit with status 0 causes one, because otherwise a short command would
+        # be restarted without any pause.
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
             self._launcher.record_failure(instance.app)
         self._crashes.on_tasks_ended(instance)
@@ -418,7 +416,7 @@ class InstanceLifecycle:
             move=_update_move_after_task(instance),
         )
         self._instances.put(next_incarnation, then)
-        # An instance that is moving or held may need volumes to be reserved without launching a task.
+        # A moving or held instance may need new volumes (a "site"), although it launches no task.
         if next_incarnation.needs_site:
             self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
@@ -436,7 +434,10 @@ class InstanceLifecycle:
             self._note_loss(instance, EventKind.KILLED, "was killed by Mesos")
 
     def _killed_by_marathon(self, task: InstanceTask) -> bool:
-        """Return whether the task was killed on request or by its health check. The history already covers both."""
+        """Return whether the task was killed on request or for failing its health check.
+
+        Both cases already have an event in the history.
+        """
         return self.kills.pending(task.id) or _killed_as_unhealthy(task)
 
     def _note_loss(self, instance: Instance, kind: EventKind, what: str) -> None:
@@ -447,9 +448,9 @@ class InstanceLifecycle:
             self._history.record_incident(instance, kind, f"instance on {instance.agent.host} {what}{reason}")
 
     def _handle_partly_ended_pod(self, instance: Instance) -> None:
-        """Handle a pod of which only some containers have ended.
+        """Handle a pod in which some containers have ended, but not all.
 
-        The remaining containers are killed, unless all the ended ones have finished normally.
+        The remaining containers are killed, unless all ended containers have finished normally.
         """
         ended = [task for task in instance.tasks if task.condition.terminal]
         for task in ended:
@@ -458,10 +459,10 @@ class InstanceLifecycle:
             self.kills.kill(instance)
 
     def _give_up(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
-        """Stop waiting for the instance's unreachable task, and treat it as ended.
+        """Stop waiting for the instance's unreachable task, and treat the task as ended.
 
-        An instance with a reservation is kept unless it is decommissioned, because the reservation may be offered
-        again.
+        An instance with a reservation is kept, because its agent may return and offer the reservation again. Only a
+        decommissioned instance is removed even then.
         """
         # Removing the instance would release its volumes, and destroy the data when the agent returns.
         if instance.reservation and instance.goal is not Goal.DECOMMISSIONED:
@@ -470,7 +471,7 @@ class InstanceLifecycle:
             self._remove(instance, condition, then)
 
     def _handle_unknown_task(self, task_id: str, status: TaskStatus, condition: Condition) -> None:
-        """Handle the status of a task without an instance: kill the task, or report its end if it has ended.
+        """Handle the status of a task that has no instance: kill the task, or report that it has ended.
 
         Such a task was given up earlier, or belongs to an earlier Marathon.
         """
@@ -478,6 +479,7 @@ class InstanceLifecycle:
             self._replaced.note_end(task_id)
             app_id, instance_id = derive_app_and_instance_id(task_id)
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
+            # The task may have left volumes behind. Ask for offers, so that those can be released.
             self._launcher.look_for_unknown_reservation()
         elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING):
             # This kill is not queued. If it is lost, the next reconciliation reports the task again.
@@ -496,9 +498,10 @@ class InstanceLifecycle:
             self._remove(instance, instance.condition)
 
     def _remove(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
-        """Remove the instance and release its reservations, then call `then` once that is stored.
+        """Remove the instance and release its reservations, and call `then` once that is stored.
 
-        If the instance is unreachable, its task is recorded as one that may still be running.
+        While its volumes are being moved, an instance has a second reservation, the `spare`. If the instance is
+        unreachable, Marathon keeps a note that its task may still be running.
         """
         self._forget(instance)
         self._crashes.forget(instance)
@@ -544,20 +547,22 @@ class InstanceLifecycle:
 
 
 INGRESS_NOTICE_SECONDS = 2.0
-"""How long before its kill a task leaves the ingress, so that no request is in flight when the signal arrives."""
+"""A task is taken out of the load balancer this long before its kill, so that its open requests can finish."""
 _ASSUME_PRESENT_SECONDS = 300.0
-"""For how long after its last request the ingress, or the service for DNS names and VIPs, is assumed to exist."""
+"""The load balancer and the DNS service each count as present for this long after their last request to Marathon."""
 
 
 class KillQueue:
-    """Sends kills to the master, a limited number at a time, and repeats each until its task has ended.
+    """Sends kills to the master, a limited number at a time, and repeats each kill until its task has ended.
 
-    Apps take turns, and a kill that had to be repeated no longer counts towards the limit. So tasks that are slow to
-    exit cannot delay the deployment of another app for long.
+    The waiting kills of different apps are sent in rotation. A kill that had to be repeated no longer counts towards
+    the limit. So tasks that are slow to exit cannot delay the deployment of another app for long.
 
-    A task passes through these stages, and `on_task_ended` takes it out of any of them:
+    Clients may reach a task through the cluster's load balancer (the *ingress*), or through a virtual IP address (VIP)
+    of the DNS service. Both must stop sending requests before the task is killed. So a task passes through these
+    stages, and `on_task_ended` takes it out of any stage:
 
-        leaving    only if the ingress or a VIP serves the task: these get time to stop sending it requests
+        leaving    the ingress and VIPs get time to drop the task; skipped if they do not serve it
         waiting    until fewer than `kill_chunk` kills are under way
         sent       the kill is repeated every `kill_retry` seconds, because Mesos may lose it
     """
@@ -573,13 +578,14 @@ class KillQueue:
         self._sent: dict[str, tuple[Instance, Timer]] = {}
         """The kills that were sent, each with the timer for its repetition.
 
-        This and `_waiting` are keyed by task id, so a pod's instance appears once for each of its tasks.
+        The keys are task ids, as in `_waiting`. So a pod's instance appears once for each of its tasks.
         """
         self._repeated: set[str] = set()
         self._leaving: dict[str, Timer] = {}
         self._ingress_seen: float | None = None
-        """When the ingress last sent a request. `_names_seen` is the same for the service for DNS names and VIPs."""
+        """When the ingress last sent a request to Marathon."""
         self._names_seen: float | None = None
+        """When the service for DNS names and VIPs last sent a request to Marathon."""
 
     def note_names(self) -> None:
         """Note that the service for DNS names and VIPs has sent a request, and therefore exists."""
@@ -598,7 +604,7 @@ class KillQueue:
         return self._ingress_seen is not None and self._clock.monotonic() - self._ingress_seen < _ASSUME_PRESENT_SECONDS
 
     def kill(self, instance: Instance) -> None:
-        """Kill the instance's current tasks, except those that are being killed already."""
+        """Kill the instance's current tasks. Skip any task that is being killed already."""
         # A second request must not shorten the time in which the task leaves the ingress.
         if instance.task_id in self._leaving:
             return
@@ -664,9 +670,9 @@ class KillQueue:
         self._effects.kill(task_id, agent, self._choose_kill_policy(instance))
 
     def _choose_kill_policy(self, instance: Instance) -> KillPolicy | None:
-        """Return the kill policy of the instance's own definition or of the newest, whichever allows more time.
+        """Return the kill policy with the longer grace period: from the instance's own definition or from the newest.
 
-        That way, a deployment that raises the grace period already applies it to the old tasks, and loses no work.
+        So if a deployment raises the grace period, the old tasks that it replaces already get the longer time.
         """
         own, newest = instance.app, self._definition(instance)
         if isinstance(own, Pod):
@@ -681,16 +687,17 @@ def _grace_seconds(policy: KillPolicy | None) -> float:
 
 
 RETURN_SECONDS = 90.0
-"""How long an agent may need to find a master again: it waits up to a minute between two attempts."""
+"""How long an agent may need to find a master again. The agent waits up to a minute between two attempts."""
 
 
 class UnreachableTimers:
-    """Applies `unreachableStrategy`, by running the timers after which an unreachable instance is replaced and removed.
+    """Runs the timers of `unreachableStrategy`, which replace an unreachable instance and later remove it.
 
-    When the timers expire, `deactivate` and `expunge` are called with the instance's id, each followed by
-    `reconcile_soon`.
+    The first timer calls `deactivate` and the second calls `expunge`, both with the instance's id. Each call is
+    followed by `reconcile_soon`.
 
-    No timer runs while Marathon has no master: no replacement could start, and the agent's return would go unnoticed.
+    No timer runs while Marathon has no master, because no replacement could start, and Marathon would not notice the
+    agent's return.
     """
 
     def __init__(
@@ -721,7 +728,7 @@ class UnreachableTimers:
             self.cancel_timers(instance_id)
 
     def start_timers(self, instance: Instance) -> None:
-        """Start the timers of an unreachable instance. If one of the times has already passed, act at once."""
+        """Start the timers of an unreachable instance. If a delay is already over, act at once."""
         strategy = instance.app.unreachableStrategy
         if strategy == "disabled" or instance.id in self._timers or self._connected_at is None:
             return
@@ -759,15 +766,15 @@ class UnreachableTimers:
 def _compute_time_left(allowed: float, gone: float, connected: float) -> float:
     """Return how many more seconds to wait for an unreachable agent. The result may be negative.
 
-    The strategy grants the agent `allowed` seconds. It has been unreachable for `gone` seconds, and Marathon has been
-    connected to the master for `connected` seconds.
+    The strategy grants the agent `seconds_allowed`. The agent has been unreachable for `seconds_gone`, and Marathon has
+    been connected to the master for `seconds_connected`.
     """
     gone_before_connecting = gone - connected
     if gone_before_connecting <= allowed:
         return allowed - gone
-    # The time ran out before Marathon connected. So it may have been the master that was cut off, from both Marathon
-    # and the agent. In that case the agent returns at its next attempt to register. The pause between its attempts has
-    # grown with its absence, so wait as long as it was absent, up to `RETURN_SECONDS`.
+    # The time ran out while Marathon had no master. Perhaps the agent is fine, and the master was cut off from both
+    # Marathon and the agent. Then the agent will return at its next attempt to register. The longer it was cut off, the
+    # longer it pauses between attempts. So wait as long again as it was gone, but at most `RETURN_SECONDS`.
     return min(gone_before_connecting, RETURN_SECONDS) - connected
 
 
@@ -780,10 +787,10 @@ def _combine_task_conditions(instance: Instance) -> Condition:
 
 
 def _with_last_known_details(status: TaskStatus, task: InstanceTask) -> TaskStatus:
-    """Complete a status about the loss or the return of a task with its last known addresses and health.
+    """If the status reports that a task was lost or has returned, add the last known addresses and health.
 
-    The master writes these statuses itself, without the details. The ingress and the VIPs need the details to keep
-    sending clients to the task.
+    The master writes such statuses itself, and leaves those details out. The load balancer and the virtual IP addresses
+    need them to keep sending clients to the task.
     """
     last = task.status
     condition = condition_of(status)
@@ -800,15 +807,15 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
     for task in instance.tasks:
         if task.id == task_id:
             if instance.reservation and status.data is None and task.status:
-                # `data` is Docker's description of the container. The master's own updates lack it, so the old one is
-                # kept.
+                # `data` is Docker's description of the container. The master's own updates lack it, so keep the old
+                # data.
                 status = _replace(status, data=task.status.data)
             since = task.since if condition is task.condition else now
             task = _replace(task, status=status, condition=condition, since=since)
             if condition is Condition.RUNNING and task.started_at is None:
                 task = _replace(task, started_at=status.timestamp or now)
         tasks.append(task)
-    # The first task is kept in `task`, and those of a pod's further containers in `others`.
+    # An instance keeps its first task in `task`. A pod's further tasks are in `others`.
     return _replace(instance, task=tasks[0], others=tuple(tasks[1:]))
 
 
@@ -834,11 +841,11 @@ def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
 
 
 def _update_move_after_task(instance: Instance) -> Relocation | None:
-    """Return the instance's move to another agent, updated for the end of its tasks.
+    """Return the instance's move to another agent, updated for the end of the instance's tasks.
 
     `switched_at` is the first incarnation that may have written to the copied volumes. If that incarnation's tasks
-    never started, they wrote nothing. `switched_at` then advances, so the instance can still return to its original
-    volumes.
+    never started, they wrote nothing. In that case `switched_at` advances to the next incarnation, so that the move can
+    still be cancelled.
     """
     move = instance.move
     if move and move.switched_at == instance.incarnation and all(map(_never_started, instance.tasks)):
@@ -857,7 +864,10 @@ def _never_started(task: InstanceTask) -> bool:
 
 
 def _has_never_arrived(instance: Instance, status: TaskStatus) -> bool:
-    """Return whether an agent that was unreachable has returned without a task that was never seen running."""
+    """Return whether the launch never reached the agent.
+
+    The sign is that an unreachable agent returns and does not know the task, and that the task was never seen running.
+    """
     is_unknown = status.state is TaskState.TASK_GONE and status.reason is TaskStatus.Reason.REASON_RECONCILIATION
     return is_unknown and instance.condition.unreachable and all(task.started_at is None for task in instance.tasks)
 

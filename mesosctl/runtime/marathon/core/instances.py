@@ -1,11 +1,11 @@
 """Marathon's in-memory table of all instances, with indexes by app, task and reservation.
 
 An instance is one copy of an app or a pod. The rest of Marathon's core looks instances up here, and changes them with
-`put` and `remove`, which also store the change and publish it as an event.
+`put` and `remove`. These two methods also store the change and publish it as an event.
 
 An instance with persistent volumes has a *reservation* on one agent, and its app is called *resident*. While the
 instance moves to another agent, it has a second reservation, its *spare*. An instance with a *hold* is kept stopped on
-purpose. An app's *configuration* is the version of its last change to anything but the number of instances.
+purpose.
 """
 
 from __future__ import annotations
@@ -43,14 +43,19 @@ class Instances:
         """Launch time of each task on the monotonic clock."""
 
         self._id_by_reservation: dict[str, str] = {}
-        """Instance ids, by the id of their reservation. `_id_by_spare` is the same for spare reservations."""
+        """Instance ids, by the id of their reservation."""
         self._id_by_spare: dict[str, str] = {}
+        """Instance ids, by the id of their spare reservation."""
         self.needing_site: dict[str, Instance] = {}
-        """The instances that wait for volumes to be created without launching a task, by instance id."""
+        """The moving or held instances that need new volumes, although they launch no task. The keys are instance
+        ids.
+        """
         self.stranded: dict[str, Instance] = {}
         """The unreachable instances that have a reservation, by reservation id."""
         self.fallbacks: dict[str, Instance] = {}
-        """Unreachable instances that are remembered until their replacements are ready, by id."""
+        """Unreachable instances that have been replaced, but are remembered until their replacements are ready, by
+        id.
+        """
 
         self._waiting: dict[str, dict[str, None]] = {}
         """The ids of the instances to launch, by app id. The inner dict serves as an ordered set."""
@@ -58,7 +63,9 @@ class Instances:
         """The ids of the instances without a task, by the id that their next task will have."""
 
         self._placement_cache: dict[str, tuple[str, Placement]] = {}
-        """A cache for `placement`: for each app id, the configuration that was last asked about, and the result."""
+        """The last result of `placement` for each app id, with the `config_version` of the definition that it is
+        for.
+        """
         self._changed_at: dict[str, float] = {}
         """When one of an app's instances was last changed or removed, on the monotonic clock, by app id."""
 
@@ -126,11 +133,11 @@ class Instances:
         return list(self._waiting)
 
     def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
-        """Return the app's instance that should be launched next, or None if none is waiting.
+        """Return the app's instance that should be launched next, or None if no instance is waiting.
 
-        Normally that is the first in the queue. For an app with volumes, `reserved` has the ids of the reservations
-        that are on offer. An instance with one of these reservations is preferred, and then an instance that has no
-        reservation yet.
+        Normally that is the first instance in the queue. For an app with volumes, `reserved` has the ids of the
+        reservations in the current offer. The first choice is then an instance that owns such a reservation. The second
+        choice is an instance that has no reservation yet.
         """
         first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
         if first is None or not first.app.resident:
@@ -149,7 +156,7 @@ class Instances:
         return len(self._id_by_next_task)
 
     def placement(self, app: RunSpec) -> Placement:
-        """Return where the app's instances run, as needed to check the constraints of this definition.
+        """Return how many of the app's instances are on each agent, for checking the constraints of this definition.
 
         The result is cached, so the caller must not change it.
         """
@@ -187,8 +194,8 @@ class Instances:
     def update_indexes(self, instance: Instance) -> None:
         """Enter an instance into the table and all indexes, without storing it or publishing an event.
 
-        Use this directly for an instance that was loaded from the store, or that is about to be `put`. A changed
-        instance keeps its position in the order of the table.
+        Call this directly only for an instance that was loaded from the store, or that will be passed to `put` next. A
+        changed instance keeps its position in the order of the table.
         """
         launch_times = {task.id: self._launched_at(task) for task in instance.tasks}
         self._drop_from_indexes(instance.id)
@@ -220,7 +227,7 @@ class Instances:
     def remove(
         self, instance: Instance, condition: Condition = Condition.KILLED, then: Callable[[], None] = lambda: None
     ) -> None:
-        """Remove an instance, and call `then` once that is stored. Its last event shows the state `condition`."""
+        """Remove an instance, and call `then` once that is stored. The event about the removal reports `condition`."""
         self._drop_from_indexes(instance.id)
         if self._all.pop(instance.id, None):
             _drop_from_app_index(self._by_app, instance)
@@ -271,7 +278,7 @@ class Instances:
 
 
 def _drop_from_app_index(index: dict[str, dict[str, T]], instance: Instance) -> None:
-    """Remove the instance from an index by app id and instance id, and the app's entry if that leaves it empty."""
+    """Remove the instance from an index by app id and instance id. Also remove the app's entry if it is now empty."""
     if instance.app_id in index:
         index[instance.app_id].pop(instance.id, None)
         if not index[instance.app_id]:

@@ -1,15 +1,14 @@
 """Runs Marathon's jobs: commands that run to completion, on request or on a schedule.
 
 Each execution of a job is a *run*, and each attempt of a run is one Mesos task. `JobRunner` starts runs, launches their
-tasks on the part of an offer that the apps have not used, and follows the tasks until they end. `timetable.py` decides
-which scheduled times are due, and `job_runs.py` what a status update means for a run.
+tasks, and follows the tasks until they end. The tasks get the part of an offer that the apps have not used.
+`timetable.py` decides which scheduled times are due. `job_runs.py` decides what a status update means for a run.
 
 A run is stored together with its scheduled time, and a task is stored before it is launched. So a new leader starts
-nothing twice: it asks the master about the tasks that it finds in the store. Deadlines are measured on the monotonic
-clock.
+nothing twice: it asks the master about the tasks that it finds in the store.
 
-A job's `planned_until` is the time up to which its schedule has been dealt with. The change `JobsCurrent` marks the
-stored states of all jobs as up to date. That mark is missing after a backup has been restored.
+A job's `planned_until` is the time up to which its schedule has been dealt with. After a restore from a backup, that
+time is out of date. To detect a restore, the runner stores the mark `JobsCurrent`, which a restore deletes.
 """
 
 from __future__ import annotations
@@ -54,11 +53,14 @@ from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, make_job_app
 from mesosctl.shared.marathon_model.validation_limits import check_room_for_one_more, find_excess, job_pattern_excess
 
 MAX_ACTIVE_RUNS = 100
-"""The most runs that one job can have at the same time."""
+"""The limit on the runs that one job can have at the same time."""
 ONE_OFF_SECONDS = 600.0
-"""How long a one-off job, which a client creates for a single run, is kept after that run if it is not removed."""
+"""A one-off job is removed this long after its run, unless its client has removed it first.
+
+A client creates a one-off job in order to run it a single time.
+"""
 _TICK_SECONDS = 1.0
-"""How often the schedules are checked. A single long timer would not notice when the system's time is changed."""
+"""How often the schedules are checked. One long timer until the next run would miss changes of the system's time."""
 _ASK_SECONDS = 30.0
 """The interval at which the master is asked about a task whose state is in doubt."""
 
@@ -68,7 +70,7 @@ class TooManyRunsError(Exception):
 
 
 class JobLaunch(NamedTuple):
-    """A job's task that is ready to be launched, with the approximate size of the launch in bytes."""
+    """A job's task that is ready to be launched. `launch_bytes` is the approximate size of the launch message."""
 
     task: TaskInfo
     left: ResourcePool
@@ -87,14 +89,20 @@ class _RunWatch:
     contacted: float
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
-    """Whether a reconciliation has reported a failure, and the agent's own update with the exit code is awaited."""
+    """Whether the master has reported a failure without an exit code, so that the agent's own update is awaited."""
     in_sight_since: float | None = None
-    """Since when updates of its task can arrive. None until the current master has sent a status for the task."""
+    """Since when updates of the task have been able to arrive. None until the current master has sent a status for
+    it.
+    """
 
 
 @dataclass
 class _JobEntry:
-    """A job as the runner holds it: its definition, its task described as an app, and its state."""
+    """A job as the runner holds it.
+
+    `app` describes the job's task as if it were an app, so that the code for matching offers and launching apps can be
+    reused.
+    """
 
     job: JobSpec
     app: App
@@ -104,6 +112,7 @@ class _JobEntry:
     upcoming: float = math.inf
     """The next scheduled time, or infinity if there is none."""
     watches: dict[str, _RunWatch] = field(default_factory=dict)
+    """What this leader knows about each active run, by run id."""
     declined: dict[str, DeclinedOffer] = field(default_factory=dict)
     """The last declined offer of each agent, while a run waits."""
 
@@ -111,8 +120,8 @@ class _JobEntry:
 class JobRunner:
     """Keeps all jobs and their runs, and launches their tasks.
 
-    `want_offers` is called when a run begins to wait for an offer. An exception while working on one job sets that job
-    aside (see `set_aside.py`) and does not affect the others.
+    `want_offers` is called when a run begins to wait for an offer. If working on one job raises an exception, that job
+    is "set aside" for a while (see `set_aside.py`), and the other jobs are not affected.
     """
 
     def __init__(
@@ -134,7 +143,7 @@ class JobRunner:
         self._want_offers = want_offers
         self._entries: dict[str, _JobEntry] = {}
         self._waiting: TurnQueue[str] = TurnQueue()
-        """The ids of the runs that want an offer now. Jobs take turns."""
+        """The ids of the runs that want an offer now. The queue serves the jobs in rotation."""
         self._active_runs = 0
         self._faults = Faults(clock)
         self._timer: Timer | None = None
@@ -249,11 +258,13 @@ class JobRunner:
         self._effects.persist(changes, kill)
 
     def run(self, id: str, suffix: str = "") -> Run:
-        """Start a run now, whatever the schedule's concurrency policy, and return it.
+        """Start a run now, regardless of the schedule's concurrency policy, and return the run.
 
-        `suffix` becomes the end of the run's id. If a run with that suffix exists, this is a repeated request, and that
-        run is returned. Raise TooManyRunsError if this job has too many active runs, and ValidationError if the limit
-        on the active runs of all jobs is reached.
+        `suffix` becomes the end of the run's id. If a run with that suffix exists, the client is repeating its request,
+        and gets the existing run.
+
+        Raise TooManyRunsError if this job has too many active runs. Raise ValidationError if all jobs together have too
+        many.
         """
         entry = self._entries[id]
         for run in (*entry.state.active, *entry.state.finished):
@@ -267,7 +278,7 @@ class JobRunner:
         return self._add_run(entry, entry.state, suffix=suffix)
 
     def stop(self, id: str, run: Run, reason: str) -> None:
-        """Stop an active run. It stays active until its task has ended, unless the agent is unreachable."""
+        """Stop an active run. The run stays active until its task has ended, unless the task's agent is unreachable."""
         entry = self._entries[id]
         if run.task is None:
             self._fail(entry, run, reason)
@@ -306,13 +317,14 @@ class JobRunner:
             self._effects.reconcile(tasks)
 
     def list_waiting_job_ids(self) -> list[str]:
-        """Return the ids of the jobs that want an offer, beginning with the one whose turn it is."""
+        """Return the ids of the jobs that want an offer, in the order in which they should be served."""
         return self._waiting.owners()
 
     def launch(self, id: str, remaining: RemainingOffer) -> JobLaunch | None:
-        """Return the launch of one of the job's waiting runs if it fits into the rest of an offer, otherwise None.
+        """Return the launch of one of the job's waiting runs, or None if the job does not fit into `remaining`.
 
-        The caller must not send the launch to the master until the pending changes are stored.
+        `remaining` is the unused rest of an offer. The caller must not send the launch to the master until the pending
+        changes are stored.
         """
         if id not in self._entries or self._faults.is_paused(id):
             return None
@@ -323,9 +335,9 @@ class JobRunner:
         return None
 
     def _launch_run(self, entry: _JobEntry, remaining: RemainingOffer) -> JobLaunch | None:
-        """Assign a task to the job's longest-waiting run, if that fits the offer, and return the launch.
+        """Assign a task to the job's longest-waiting run, and return the launch. Return None if that is not possible.
 
-        Runs that have waited too long are ended on the way. Return None if nothing can be launched.
+        Runs that have already waited too long are ended and skipped.
         """
         active = {run.id: run for run in entry.state.active}
         waiting = (active[run_id] for run_id in self._waiting.work_of(entry.job.id))
@@ -333,7 +345,7 @@ class JobRunner:
         if run is None:
             return None
 
-        # The empty tuple says that there are no other instances for constraints to consider.
+        # Placement constraints look at an app's other instances. A job has none, hence the empty tuple.
         match = self._matcher.match(entry.app, remaining, (), self._clock.now())
         if not isinstance(match, Match):
             entry.declined[remaining.agent.id] = DeclinedOffer(remaining, match)
@@ -351,10 +363,10 @@ class JobRunner:
         return JobLaunch(self._assign_task(entry, run, match, secrets), match.left, size)
 
     def handle_status(self, status: TaskStatus) -> bool:
-        """Apply a status update to its run, and acknowledge it once the result is stored.
+        """Apply a status update to its run, and acknowledge the update once the result is stored.
 
-        Return False, and do nothing, if the task does not belong to a job. If it belongs to a job but is not the
-        current task of an active run, it is killed.
+        Return False, and do nothing, if the task does not belong to a job. A job's task is killed unless it is the
+        current task of an active run.
         """
         task_id = status.task_id.value
         if (ids := job_runs.parse_task_id(task_id)) is None:
@@ -366,12 +378,13 @@ class JobRunner:
         job_id, run_id = ids
         entry = self._entries.get(job_id)
         run = next((run for run in entry.state.active if run.id == run_id), None) if entry else None
-        # Is the job gone, or the run, or has the run given up this task?
+        # The task is unwanted if its job was removed, its run is over, or the run has moved on from this task.
         if entry is None or run is None or run.task is None or run.task.id != task_id:
             needs_no_kill = status.state in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING)
             if not condition_of(status).terminal and not needs_no_kill:
                 self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
-            # Acknowledge only after the pending writes: this may repeat an update that is still being stored.
+            # This update may be a repetition of an update that is still being stored. So acknowledge it only after the
+            # pending writes.
             self._effects.persist((), acknowledge)
             return True
 
@@ -380,7 +393,7 @@ class JobRunner:
             watch.in_sight_since = self._clock.monotonic()
         is_reconciliation = status.uuid is None
         if status.state is TaskState.TASK_FAILED and is_reconciliation and not watch.awaits_exit_code:
-            # The answer to a reconciliation lacks the exit code, which the agent is about to send again.
+            # The master's answer to a reconciliation lacks the exit code. Wait for the agent to resend its own update.
             watch.awaits_exit_code = True
             watch.contacted = self._clock.monotonic()
             return True
@@ -423,7 +436,7 @@ class JobRunner:
         schedule, now = entry.job.schedule, self._clock.now()
         if schedule is None:
             return
-        # Nothing is to do, unless the next time has come or the clock was set back.
+        # There is nothing to do before the next scheduled time, unless the clock was set back.
         if entry.state.planned_until <= now < entry.upcoming:
             return
 
@@ -442,7 +455,7 @@ class JobRunner:
     def _skip_work_from_backup(self, entry: _JobEntry) -> None:
         """Skip the past scheduled times and fail the waiting runs of a job that was restored from a backup.
 
-        Whatever was scheduled or waiting when the backup was made may have run since.
+        Those runs may have been executed after the backup was made, and must not be executed again.
         """
         self._save(entry, replace(entry.state, planned_until=self._clock.now()))
         for run in entry.state.active:
@@ -454,7 +467,7 @@ class JobRunner:
     def _check_total_runs(self, state: JobState) -> list[Violation]:
         """Return the violations if one more run would exceed the limit on the active runs of all jobs.
 
-        A job without an active run may always start one, so that other jobs cannot use up its share.
+        A job without an active run is exempt, so that other jobs cannot keep it from running at all.
         """
         return check_room_for_one_more(TOTAL_JOB_RUNS, self._active_runs, self._options.limits) if state.active else []
 
@@ -468,8 +481,8 @@ class JobRunner:
     ) -> Run:
         """Create a run, store `state` with the run added, and queue the run for an offer.
 
-        A scheduled run has `planned_at`, its scheduled time, and counts as missed unless it is launched within
-        `start_within` seconds.
+        For a scheduled run, `planned_at` is its scheduled time. Such a run counts as missed unless it is launched
+        within `start_within` seconds.
         """
         now = self._clock.now()
         suffix = suffix or "".join(self._random.choices(string.ascii_letters + string.digits, k=5))
@@ -512,8 +525,8 @@ class JobRunner:
                 watch.contacted = now
                 self._effects.reconcile([(task.id, task.agent_id)])
         elif not (task.started_at or job_runs.is_unreachable(task)):
-            # Count only the time in which updates could arrive. A task that was starting when a master or Marathon went
-            # down may have been running ever since.
+            # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
+            # Marathon went down. It may have been running ever since.
             waited = 0.0 if watch.in_sight_since is None else now - watch.in_sight_since
             if waited > self._options.launch_timeout:
                 self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
@@ -523,8 +536,8 @@ class JobRunner:
         key = _run_key(entry, run)
         is_due = key not in self._waiting and self._get_run_age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
-            # Ask for offers only for the job's first waiting run. All runs of a job need the same resources, so offers
-            # that did not suit the first run would not suit a later one either.
+            # Ask for offers only for the job's first waiting run. All runs of a job need the same resources, so new
+            # offers would be of no more use to a later run.
             is_first = not self._waiting.work_of(entry.job.id)
             self._waiting.put(entry.job.id, key, run.id)
             if is_first:
@@ -551,7 +564,10 @@ class JobRunner:
         return True
 
     def _give_up_if_unreachable(self, entry: _JobEntry, run: Run) -> None:
-        """Fail a run that is being stopped if its task is unreachable. Should the task return, it is killed."""
+        """If a run is being stopped and its task is unreachable, fail the run at once.
+
+        The task is killed if it ever returns.
+        """
         if run.stopping and run.task and job_runs.is_unreachable(run.task):
             message = f"{run.stopping}; {run.task.host} is unreachable, so its task may still be running"
             tasks = (*run.tasks[:-1], replace(run.task, ended=True))  # the current task is the last one

@@ -3,8 +3,9 @@
 A *run* is one execution of a job, and each attempt of a run is one Mesos task. The current task is the last in
 `run.tasks`. `job_runner.py` calls these functions and stores their results.
 
-A run gets another task only if Mesos reports that the last one has failed or was never launched, so that a job is not
-executed twice. If the task's agent is unreachable, the run waits. If nobody knows how the task ended, the run fails.
+A job must not be executed twice. So a run gets another task only if Mesos reports that the previous task has failed or
+was never launched. If the task's agent is unreachable, the run waits. If Mesos does not know how the task ended, the
+run fails.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model.job import Restart
 
 KEPT_RUNS = 10
-"""How many finished runs a job's history keeps: this many successful ones, and as many failed ones."""
+"""A job's history keeps this many successful runs, and separately this many failed runs."""
 KEPT_TASKS = 5
 """How many of its latest tasks a run remembers."""
 _MAX_MESSAGE_CHARACTERS = 500
@@ -45,8 +46,8 @@ def parse_task_id(task_id: str) -> tuple[str, str] | None:
 def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, age: float, now: float) -> Run:
     """Return the run as it is after a status update of its current task.
 
-    If the run is over, the result has `finished_at`. If the task has ended but the run is not over, the run waits for
-    another task until its age reaches `launch_after`. `age` is the seconds since the run was created.
+    `age` is the number of seconds since the run was created. If the run is over, the result has `finished_at`. If the
+    run needs another task, the result's `launch_after` is the age at which that task may be launched.
     """
     condition = condition_of(status)
     # Ignore a late update that would take a started task back to an earlier state.
@@ -62,7 +63,8 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
     message = " ".join((status.message or status.state.value)[:_MAX_MESSAGE_CHARACTERS].split())
     if condition is Condition.FINISHED:
         return replace(run, message=message, exit_code=0, succeeded=True, finished_at=now)
-    if run.stopping:  # the reason why Marathon has killed the task
+    # If Marathon has killed the task, `stopping` has the reason.
+    if run.stopping:
         return replace(run, message=run.stopping, exit_code=None, finished_at=now)
 
     if condition is Condition.DROPPED and status.reason is _Reason.REASON_INVALID_OFFERS:
@@ -87,9 +89,10 @@ def apply_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
 
 
 def with_run(state: JobState, run: Run) -> JobState:
-    """Return the job's state with this version of one of its active runs.
+    """Return the job's state with `run` in place of the active run that has the same id.
 
-    A finished run moves to the history, which is trimmed, and is counted as a success or a failure.
+    If `run` has finished, it moves to the history and is counted as a success or a failure. The oldest runs beyond
+    `KEPT_RUNS` are dropped.
     """
     if run.finished_at is None:
         return replace(state, active=tuple(run if active.id == run.id else active for active in state.active))
@@ -121,7 +124,7 @@ def _is_outcome_unknown(status: TaskStatus, condition: Condition) -> bool:
 def _parse_exit_code(message: str) -> int | None:
     """Return the exit code in a status message as a shell would report it (128 + N for a signal), or None.
 
-    A status has no field for it, so this relies on the wording that executors use.
+    A Mesos status has no field for the exit code, so this relies on the wording that executors use.
     """
     if exited := re.search(r"exited with status (\d{1,3})\b", message):
         return int(exited[1])

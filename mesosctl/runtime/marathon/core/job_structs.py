@@ -32,18 +32,18 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
     id: str
     created_at: float
     planned_at: float | None = None
-    """The planned time for which it was started, or None for a run on request."""
+    """The planned time that has caused this run, or None for a run on request."""
     start_within: float | None = None
     """The age at which the run counts as missed if it has not been launched."""
     launch_after: float = 0.0
-    """The age from which its next task may be launched."""
+    """The age at which the run may launch its next task."""
     attempts: int = 0
     tasks: tuple[RunTask, ...] = ()
     """The last few attempts, oldest first."""
     stopping: str = ""
-    """Why its task is being killed, or "" if it is not."""
+    """Why the run's task is being killed, or "" if it is not being killed."""
     message: str = ""
-    """How its last task ended, or why it has none."""
+    """How the run's last task ended, or why the run has had no task."""
     exit_code: int | None = None
     finished_at: float | None = None
     succeeded: bool = False
@@ -55,7 +55,7 @@ class Run(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class MissedRuns(msgspec.Struct, frozen=True):
-    """Planned times at which nothing was started. `planned_at` is the last of them."""
+    """Planned times at which no run was started. `planned_at` is the last of these times, and `count` their number."""
 
     planned_at: float
     count: int
@@ -69,22 +69,25 @@ class JobState(msgspec.Struct, frozen=True, omit_defaults=True):
     """
 
     planned_until: float = 0.0
-    """Planned times up to this one have been dealt with."""
+    """All planned times up to this time have been dealt with."""
     spent: tuple[tuple[float, float], ...] = ()
-    """Intervals, each as its first and last time, that contain every planned time that was picked for a run.
+    """The periods whose planned times have already been used for runs, as pairs of a first and a last time.
 
-    They keep a planned time from being picked twice after the clock is set back.
+    If the clock is set back, these periods keep a planned time from being used twice.
     """
     active: tuple[Run, ...] = ()
     finished: tuple[Run, ...] = ()
-    """The latest finished runs, newest first. `missed` has the same order."""
+    """The latest finished runs, newest first."""
     missed: tuple[MissedRuns, ...] = ()
+    """The latest missed times, newest first."""
     success_count: int = 0
     failure_count: int = 0
     missed_count: int = 0
 
     def last(self, *, succeeded: bool) -> float | None:
-        """Return when the latest successful run ended or, with `succeeded=False`, the latest failed one."""
+        """Return when the latest successful run ended. With `succeeded=False`, return when the latest failed run
+        ended.
+        """
         return next((run.finished_at for run in self.finished if run.succeeded == succeeded), None)
 
 
@@ -113,7 +116,10 @@ JobChange = JobChanged | JobStateChanged | JobsCurrent
 
 
 class StoredJobs(msgspec.Struct, frozen=True):
-    """The jobs and their states by job id, as loaded from the store. `current` is the mark of `JobsCurrent`."""
+    """The jobs and their states by job id, as loaded from the store.
+
+    `current` is False if the mark `JobsCurrent` is missing, as after a restore from a backup.
+    """
 
     jobs: dict[str, JobSpec] = {}
     states: dict[str, JobState] = {}
