@@ -310,7 +310,7 @@ class InstanceLifecycle:
             self._crashes.record_crash(instance, CrashKind.UNHEALTHY, reason)
             self.kill(instance)
 
-    def check_overdue(self, seconds_in_sight: Callable[[Instance], float]) -> None:
+    def check_overdue(self, seconds_observable: Callable[[Instance], float]) -> None:
         """Give up launches that the master never confirmed, and kill tasks that take too long to start.
 
         `seconds_observable` returns for how long Marathon has been able to receive status updates of an instance.
@@ -321,7 +321,7 @@ class InstanceLifecycle:
 
             # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
             # Marathon went down. It may have been running ever since, and must not be killed.
-            waited = min(self._instances.age(instance.task), seconds_in_sight(instance))
+            waited = min(self._instances.age(instance.task), seconds_observable(instance))
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 # The call that accepted the offer may have been lost. If the task starts after all, it no longer
                 # belongs to an instance, and is killed.
@@ -387,9 +387,9 @@ class InstanceLifecycle:
         # Drop an unconfirmed reservation. It may never have been made, and then no offer would ever contain it.
         kept_reservation = instance.reservation if instance.reservation and instance.reservation.confirmed else None
         is_suspended = instance.goal is Goal.STOPPED and (kept_reservation or instance.hold)
-        stays = instance.goal is Goal.RUNNING or is_suspended
+        is_kept = instance.goal is Goal.RUNNING or is_suspended
         # An inactive instance has already been replaced. Another task for it would be one too many.
-        if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
+        if not is_kept or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
             return
 
@@ -763,19 +763,19 @@ class UnreachableTimers:
         return self._clock.after(seconds, due)
 
 
-def _compute_time_left(allowed: float, gone: float, connected: float) -> float:
+def _compute_time_left(seconds_allowed: float, seconds_gone: float, seconds_connected: float) -> float:
     """Return how many more seconds to wait for an unreachable agent. The result may be negative.
 
     The strategy grants the agent `seconds_allowed`. The agent has been unreachable for `seconds_gone`, and Marathon has
     been connected to the master for `seconds_connected`.
     """
-    gone_before_connecting = gone - connected
-    if gone_before_connecting <= allowed:
-        return allowed - gone
+    gone_before_connecting = seconds_gone - seconds_connected
+    if gone_before_connecting <= seconds_allowed:
+        return seconds_allowed - seconds_gone
     # The time ran out while Marathon had no master. Perhaps the agent is fine, and the master was cut off from both
     # Marathon and the agent. Then the agent will return at its next attempt to register. The longer it was cut off, the
     # longer it pauses between attempts. So wait as long again as it was gone, but at most `RETURN_SECONDS`.
-    return min(gone_before_connecting, RETURN_SECONDS) - connected
+    return min(gone_before_connecting, RETURN_SECONDS) - seconds_connected
 
 
 # Task statuses.
