@@ -1,16 +1,16 @@
 """Implements the SSH transport: it connects to hosts, and runs programs and transfers files there as root.
 
 `SshTransport` opens connections with Fabric and Paramiko, and returns an `SshConnection` for each host. By itself,
-Fabric would accept any host key, also from bastions (jump hosts). So `SshTransport` opens every hop, with a policy that
-accepts only stored keys. All connections share what is costly: private keys, the agent, known_hosts files, OpenSSH
-configurations, and the connection to a bastion.
+Fabric would accept any host key, also from bastions (jump hosts). So `SshTransport` opens the connections to bastions
+itself too, and every connection accepts only stored host keys. All connections share what is costly to load or open:
+private keys, the SSH agent, known_hosts files, OpenSSH configurations, and the connection to a bastion.
 
 Both a "program" and a "script" are sh code. A program is sent on the shell's standard input, whereas a script is part
-of the command line. A `Greeting` prints a random line before either, and holds back what the login printed earlier.
+of the command line.
 
-The "cluster's key" (`ClusterState.operator_key`) is the SSH key that mesosctl keeps for a cluster on this machine.
-`SingleKeyTransport` and `TransportWithoutClusterKey` log in with fewer credentials. They prove that one particular key
-opens a host, or that a host can still be entered without the cluster's key.
+`SingleKeyTransport` and `TransportWithoutClusterKey` log in with fewer credentials, in order to test access to a host.
+The first tests that one particular key is accepted. The second tests that logging in still works without the "cluster's
+key", the SSH key that mesosctl keeps for the cluster on this machine (`ClusterState.operator_key`).
 """
 
 from __future__ import annotations
@@ -61,12 +61,12 @@ from mesosctl.transport.ssh_errors import explain_connection_error, explain_unst
 from mesosctl.transport.sudo import Greeting, RootLauncher, make_put_script
 
 HostKeyCheck = Callable[[SshEndpoint, StoredKeys, HostKey], None]
-"""A function that compares a server's key with the stored ones, and raises TransportError to reject it."""
+"""A function that compares a server's key with its stored keys, and raises TransportError to reject the server."""
 
 SESSION_RETRY_DELAYS = (0.01, 0.03, 0.1, 0.3)
-"""The seconds to wait after each refused attempt to open a session. After the last, a new connection is made."""
+"""The seconds to wait after each refused attempt to open a session. If all attempts fail, a new connection is made."""
 EMPTY_SSH_CONFIG = SSHConfig()
-"""Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
+"""Given to Fabric in place of ~/.ssh/config. `Endpoints` has already applied the real configuration."""
 
 
 class SshTransport:
@@ -87,16 +87,16 @@ class SshTransport:
     def connect(self, host: Host) -> SshConnection:
         """Connect to a host, verify the host keys on the way, and log in. Raise TransportError on failure."""
         endpoint = self._endpoints.resolve(host)
-        # The OpenSSH client configuration has replaced root with another user, who needs sudo.
+        # The OpenSSH client configuration has replaced the default user, root, with another user. That user needs sudo.
         if endpoint.user != host.ssh.user:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
         return SshConnection(self, host, lambda: self._open_connection(endpoint, verify_host_key))
 
     def fetch_host_key(self, host: Host, on_key: HostKeyCheck) -> None:
-        """Get a host's key without logging in, and pass it to `on_key`.
+        """Get a host's key without logging in to the host, and pass the key to `on_key`.
 
-        `on_key` is first called for each bastion on the way. Its exceptions pass through, and a failed connection
-        raises TransportError.
+        `on_key` is first called for each bastion on the way. Exceptions from `on_key` reach the caller. A failed
+        connection raises TransportError.
         """
 
         def report_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> None:
@@ -140,16 +140,16 @@ class SshTransport:
         history = LoginHistory()
 
         def connect(typed_password: str) -> FabricConnection:
-            # While host keys are being scanned, `check` also accepts a bastion whose key is not stored yet. Such a
-            # bastion must not be sent a password. So a typed password always requires a stored host key.
+            # During `fetch_host_key`, `check` also accepts a bastion whose key is not stored yet. Such a bastion must
+            # not be sent a password. So a typed password always requires a stored host key.
             verify = verify_host_key if typed_password else check
             try:
                 return self._attempt_login(endpoint, verify, history, typed_password)
             except LoginRefused as refusal:
                 if not refusal.is_cut_short:
                     raise
-            # The server disconnected after too many keys, perhaps just as the cluster's key was offered. A second
-            # connection goes on with the password or the remaining keys.
+            # The server disconnected because too many keys were offered. The right key may not have been tried yet, so
+            # a second connection continues with the password or the remaining keys.
             return self._attempt_login(endpoint, verify, history, typed_password)
 
         try:
@@ -170,7 +170,8 @@ class SshTransport:
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, history, typed_password)}
 
         proxy_socket: ProxyCommandSocket | None = None
-        gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
+        # With None, Fabric would look for a gateway in its own configuration. False prevents that.
+        gateway: FabricConnection | bool = False
         if endpoint.jump is not None:
             gateway = self._connect_to_bastion(endpoint, endpoint.jump, check_key)
         elif endpoint.proxy_command:
@@ -178,8 +179,8 @@ class SshTransport:
         else:
             options["sock"] = self._connector.dial(endpoint.host, endpoint.address, endpoint.port, endpoint.timeout)
 
-        # Paramiko calls this to create its transport. `protocol.wire` is the socket, which `interrupt` must be able to
-        # close.
+        # Paramiko calls this to create its `Transport` object, which is called `protocol` in this module.
+        # `protocol.wire` is the socket. It is recorded so that `interrupt` can close it.
         def make_protocol(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
             protocol.certificates_first = bool(stored.authorities)
@@ -223,10 +224,10 @@ class SshTransport:
     def _connect_to_bastion(
         self, endpoint: SshEndpoint, jump: SshEndpoint, check_key: HostKeyCheck
     ) -> FabricConnection:
-        """Return the connection to the bastion `jump`, which all hosts behind it share.
+        """Return the connection to the bastion `jump`. All hosts behind the bastion share this connection.
 
-        The first thread that needs it connects, and the others wait for its result. If it fails, they all raise
-        BastionError. A failed or lost connection is opened anew by the next caller.
+        The first thread that needs the connection opens it, and other threads wait for the result. If opening fails,
+        all these threads raise BastionError. After a failure or a lost connection, the next caller connects again.
         """
         key = _make_bastion_key(jump)
         with self._lock:
@@ -268,7 +269,7 @@ def _make_proxy_command_error(endpoint: SshEndpoint, reason: str) -> TransportEr
 
 
 def _make_bastion_key(endpoint: SshEndpoint | None) -> tuple[Any, ...]:
-    """Return a dictionary key that identifies a bastion by the addresses, users and keys of the whole route to it."""
+    """Return a dictionary key for a bastion. It has the address, user and SSH keys of every hop on the way there."""
     if endpoint is None:
         return ()
     return (
@@ -292,7 +293,8 @@ class HostKeyReceived(Exception):
 class CallbackHostKeyPolicy(MissingHostKeyPolicy):
     """A host key policy that passes every key to a function.
 
-    Paramiko's own tables of host keys stay empty, so it treats each key as "missing".
+    Paramiko consults its policy only for "missing" keys. Paramiko's own tables of host keys are left empty, so every
+    key counts as missing.
     """
 
     def __init__(self, check: Callable[[HostKey], None]) -> None:
@@ -307,19 +309,24 @@ class SshConnection:
     """An open connection to one host; used by one thread at a time."""
 
     def __init__(self, transport: SshTransport, host: Host, log_in: Callable[[], FabricConnection]) -> None:
-        """Connect to the host by calling `log_in`, which may raise TransportError. It is called again to reconnect."""
+        """Connect to the host by calling `log_in`, which may raise TransportError. `log_in` is also used to
+        reconnect.
+        """
         self._transport = transport
         self._host = host
         self._log_in = log_in
         self._connection = log_in()
         self._session: CommandSession | None = None
-        """The current session. Between calls it is a shell that waits for another program."""
+        """The current SSH session, which runs one command. Between calls, it is a shell that waits for the next
+        program.
+        """
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
         """Run a sh program as root, and call `on_line` with each line of its output.
 
-        A program that ends with `exit` leaves root's shell open, and runs in the idle shell of the previous program if
-        there is one. See also `transport.Connection`.
+        Starting root's shell is slow, so the shell is reused if possible. This works for programs that end with `exit`:
+        such a program runs in the shell that the previous program has left open, and leaves the shell open in turn. Any
+        other program gets a shell of its own. See also `transport.Connection`.
         """
         if self._session and ends_with_exit(program):
             with self._handle_session_errors(timeout):
@@ -339,9 +346,9 @@ class SshConnection:
             return self._finish_program(attempt, session, attempt.run_in(session))
 
     def _finish_program(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
-        """Return a program's result, and close its session unless it can be reused.
+        """Return a program's result, and close its session unless the session can be reused.
 
-        Raise TransportError if the program never began, or if root's shell was killed.
+        Raise TransportError if the program never began, or if root's shell was killed (`status` is then -1).
         """
         if not attempt.shell_remains:
             self.log_out()
@@ -387,8 +394,10 @@ class SshConnection:
             self.log_out()
 
     def download(self, script: str) -> Generator[bytes, None, Completed]:
-        """Yield the output of a script; see `transport.Connection`."""
+        """Run a sh script as root, and yield its output. See `transport.Connection`."""
         arrived: deque[bytes] = deque()
+        # `Greeting` makes the host print a random marker line first, and holds back whatever the login printed before
+        # that.
         greeting = Greeting(arrived.append)
         with self._handle_session_errors(math.inf):
             session = self._start_root_session(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
@@ -438,7 +447,8 @@ class SshConnection:
         began = time.monotonic()
 
         try:
-            # The reply to this ping shows whether a timeout is the fault of the target or of the host.
+            # If opening the channel times out, the ping shows who is at fault: a reply means that the host is up, and
+            # only the target address does not answer.
             protocol.ping()
             channel: Channel = protocol.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout)
         except ChannelException:
@@ -456,7 +466,10 @@ class SshConnection:
     def _start_root_session(
         self, script: str, on_output: Callable[[bytes], None], timeout: float, *, is_bulk: bool = False
     ) -> CommandSession:
-        """Close the previous session, and return a new one in which root runs a script."""
+        """Close the previous session, and return a new session in which root runs a script.
+
+        Set `is_bulk` if the script's output is large, and is useful only if it arrives in full.
+        """
         self.log_out()
         root = RootLauncher(self._host, script, on_output)
         self._session = self._open_session(root, time.monotonic() + timeout, is_bulk)
@@ -485,8 +498,8 @@ class SshConnection:
     def _open_session(self, root: RootLauncher, deadline: float, is_bulk: bool) -> CommandSession:
         """Open a session that runs `root.command`, retrying if the server refuses.
 
-        With `MaxSessions 1`, the server needs a moment to end the previous session. If a program still holds that
-        session, only a new connection helps.
+        With `MaxSessions 1`, the server needs a moment to end the previous session. If a process on the host still
+        keeps that session open, waiting does not help, so the last attempt uses a new connection.
         """
         for delay in SESSION_RETRY_DELAYS:
             try:

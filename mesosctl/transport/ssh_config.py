@@ -1,9 +1,11 @@
 """Reads the operator's OpenSSH client configuration, and returns its settings for a server (see ssh_config(5)).
 
-`endpoint.py` uses them to complete the inventory's SSH settings. Configurations with only `Host` blocks and simple
-`Match` blocks are evaluated here, which is fast enough for a run with many hosts. If any line depends on more than
-names (`CanonicalizeHostname`, `Match exec`, `final`, `localnetwork` …), the whole configuration is left to OpenSSH:
-`ssh -G HOST` prints a host's settings, at the cost of one process per host.
+`endpoint.py` uses these settings to complete the SSH settings of mesosctl's inventory.
+
+This module itself evaluates a configuration that has only `Host` blocks and simple `Match` blocks. That is fast enough
+for a run with many hosts. Some lines need more than comparing host and user names, such as `CanonicalizeHostname`,
+`Match exec`, `Match final` and `Match localnetwork`. If there is such a line, the whole configuration is left to
+OpenSSH: `ssh -G HOST` prints a host's settings, at the cost of one process per host.
 """
 
 from __future__ import annotations
@@ -39,7 +41,7 @@ OPENSSH_TIMEOUT_SECONDS = 60.0
 LIST_KEYWORDS = frozenset({"identityfile", "certificatefile"})
 """Settings in which each line adds a value. For all others the first line counts."""
 KNOWN_HOSTS_KEYWORDS = ("userknownhostsfile", "globalknownhostsfile")
-"""Settings whose one line lists several files."""
+"""Settings that list several files on one line."""
 SINGLE_KEYWORDS = frozenset(
     {"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass", "hostkeyalias"}
 ).union(KNOWN_HOSTS_KEYWORDS)
@@ -48,10 +50,10 @@ SUPPORTED_MATCH_CRITERIA = frozenset({"host", "originalhost", "user", "localuser
 """The criteria of `Match` that this module can evaluate, besides `all`."""
 
 OLD_BLOCK_MARKERS = "# BEGIN mesosctl nodes", "# END mesosctl nodes"
-"""The first and last line of a block that mesosctl, up to 0.5.0, wrote into this configuration on masters.
+"""The first and last line of a block that mesosctl 0.5.0 and earlier added to the SSH configuration on masters.
 
-An IdentityFile in that block is the key with which the masters log in to the other hosts. It is ignored, because the
-operator did not choose it.
+The block is found here if the operator runs mesosctl on a master. Its IdentityFile is the key that the masters use to
+log in to the other hosts. That line is ignored, because the operator did not choose the key.
 """
 
 NO_AGENT = Path(os.devnull)
@@ -68,7 +70,7 @@ class Settings:
     identity_files: tuple[Path, ...] = ()
     certificate_files: tuple[Path, ...] = ()
     identity_agent: Path | None = None
-    """The agent's socket, or NO_AGENT. None means the socket in SSH_AUTH_SOCK."""
+    """The SSH agent's socket, or NO_AGENT. None means the socket in SSH_AUTH_SOCK."""
     proxy_jump: str | None = None
     proxy_command: str | None = None
     host_key_alias: str | None = None
@@ -128,7 +130,9 @@ class SshConfiguration:
     file: Path
     lines: list[Line] = field(default_factory=list)
     beyond: OpenSshOnlyLine = field(default_factory=OpenSshOnlyLine)
-    """If this is not empty, the configuration is beyond what this module can evaluate, and `ssh -G` is used."""
+    """The first line that is beyond what this module can evaluate. If there is one, `ssh -G` is used for all
+    servers.
+    """
     beside: str = ""
     """The file and line of the first relative Include that OpenSSH would not find, or "".
 
@@ -160,8 +164,11 @@ class SshConfiguration:
             raise _make_unreadable_error(self.file, f"for {name}: {error}") from None
 
     def _ask_openssh_once(self, name: str, user: str | None, port: int | None, host: str) -> Settings:
-        """Return the settings that `ssh -G` reports. It runs only once for each server, however many threads ask."""
-        # Imported here, because most configurations need neither this module nor `subprocess`.
+        """Return the settings that `ssh -G` reports. The command runs only once for each server, however many threads
+        ask.
+        """
+        # Imported here, because most configurations never need `concurrent.futures`. The same goes for `subprocess`
+        # below.
         from concurrent.futures import Future
 
         key = (name, user, port)
@@ -186,7 +193,8 @@ class SshConfiguration:
         def holds(condition: Condition) -> bool:
             """Return whether a condition is true.
 
-            It is evaluated only once, at the start of its block, so that the block's own settings do not affect it.
+            A condition is evaluated only once, at the start of its block. So the block's own settings cannot change the
+            result.
             """
             if id(condition) not in results_by_condition:
                 results_by_condition[id(condition)] = condition.applies_to(name, values)
@@ -219,8 +227,8 @@ class SshConfiguration:
         user = configured["user"][0] if "user" in configured else None
         port_number = port or int(configured.get("port", ["0"])[0]) or None
 
-        # The values of the tokens `%h`, `%n` … in ssh_config(5). `Ssh()` has the inventory's defaults. The local tokens
-        # are allowed only in paths.
+        # The values for the tokens of ssh_config(5), such as `%h` and `%n`. `Ssh()` has the inventory's default port
+        # and user. The `local_tokens` are allowed only in paths.
         tokens = {"h": hostname, "n": name, "p": str(port_number or Ssh().port), "r": user or Ssh().user}
         local_tokens = {
             "d": local_user.pw_dir,
@@ -253,7 +261,7 @@ class SshConfiguration:
             port=port_number,
             identity_files=expand_paths(configured.get("identityfile", ())),
             certificate_files=expand_paths(configured.get("certificatefile", ())),
-            # An agent of "none", or with an unset variable, expands to no path, and so means NO_AGENT.
+            # If the agent is "none" or uses an unset variable, `expand_paths` returns no path. That means NO_AGENT.
             identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(expand_paths([agent])), NO_AGENT),
             proxy_jump=jump and _expand_tokens(jump, tokens),
             proxy_command=command and _expand_tokens(command, tokens),
@@ -315,7 +323,8 @@ class SshConfiguration:
     def _parse_openssh_output(self, output: str, user: str | None) -> dict[str, list[str]]:
         """Return the values that `ssh -G` has printed, by keyword.
 
-        OpenSSH's own defaults for keys, known hosts and the user are left out.
+        `ssh -G` also prints OpenSSH's defaults for the keys, the known_hosts files and the user. Those are left out, so
+        that only configured values remain.
         """
         configured: dict[str, list[str]] = {}
         # OpenSSH prints its default keys if the configuration sets none.
@@ -336,8 +345,8 @@ class SshConfiguration:
     def _explain_openssh_failure(self, error_lines: list[str], name: str, host: str) -> MesosctlError:
         """Return the error for a failed `ssh -G`.
 
-        If OpenSSH rejects the file itself, the error concerns all hosts. Otherwise it is a TransportError for this
-        host.
+        If OpenSSH rejects the file itself, the result is a MesosctlError that concerns all hosts. Otherwise the result
+        is a TransportError for this host.
         """
         # OpenSSH adds a line with "terminating" if it rejects the file itself.
         reasons = [line for line in error_lines if ": terminating, " not in line]
@@ -353,7 +362,8 @@ class SshConfiguration:
     def _read_file(self, file: Path, outer: tuple[Condition, ...], depth: int) -> None:
         """Parse a file and the files that it includes, and append their settings to `lines`.
 
-        `outer` holds the conditions of the block that includes this file. Its settings apply only if those match.
+        `outer` has the conditions of the block that includes this file. The file's settings apply only if these
+        conditions hold.
         """
         if depth > MAX_INCLUDE_DEPTH:
             raise Unreadable(f"{file} is included too deeply")
@@ -443,7 +453,9 @@ class SshConfiguration:
 
 @functools.cache
 def _get_local_user() -> pwd.struct_passwd:
-    """Return the account that runs mesosctl, or raise Unreadable. It is cached, because the lookup may be slow."""
+    """Return the account that runs mesosctl, or raise Unreadable. The result is cached, because the lookup may be
+    slow.
+    """
     try:
         return pwd.getpwuid(os.getuid())
     except KeyError:

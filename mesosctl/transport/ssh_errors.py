@@ -41,9 +41,9 @@ KNOWN_REASONS: tuple[tuple[str, str, str], ...] = (
         "wait until the host has booted; if this persists, remove /etc/nologin on it as root",
     ),
 )
-"""Known reasons why a host refuses a user. Each has a cause, a pattern for the host's message, and a fix.
+"""Known reasons why a host refuses a user. Each entry has a cause, a pattern for the host's message, and a fix.
 
-The first one that matches is used. In a fix, `{user}` is the refused user, and `{found}` is the user that the host's
+The first matching entry is used. In a fix, `{user}` is the refused user, and `{found}` is the user that the host's
 message asks for.
 """
 
@@ -64,7 +64,8 @@ def explain_missing_shell(host: Host, *output: str) -> TransportError:
 def explain_unstarted_program(host: Host, *output: str) -> TransportError:
     """Return the error for a program whose `sh` did not start. `output` is what the host printed instead.
 
-    Without sudo, the login is at fault. With sudo, root's shell has already started by then, so sudo's rules are.
+    Without sudo, this means that the login gave no shell. With sudo, the login and root's first shell have already
+    worked at this point. So sudo's rules must be keeping that shell from starting programs.
     """
     if not host.ssh.sudo:
         return explain_missing_shell(host, *output)
@@ -110,7 +111,7 @@ def _match_known_reason(host: str, user: str, message: str, what: str) -> Transp
 def _shorten_to_one_line(text: str) -> str:
     """Join a text into one line.
 
-    Of a long text only the end is kept, because the text often begins with a company's banner.
+    If the text is long, only its end is kept, because the beginning is often just a company's login banner.
     """
     line = " ".join(text.split())
     return line if len(line) <= MAX_MESSAGE_LENGTH else f"… {line[-MAX_MESSAGE_LENGTH:]}"
@@ -164,9 +165,11 @@ def _describe_mismatch(mismatch: Mismatch) -> str:
 
 
 def _suggest_sshd_config(error: NoCommonAlgorithm) -> str:
-    """Return advice with the lines for sshd_config that add an algorithm which mesosctl supports.
+    """Return advice on which lines to add to sshd_config, so that the server offers an algorithm that mesosctl
+    supports.
 
-    Each line repeats the server's current algorithms, because sshd reads only the first line of each directive.
+    Each line also lists the server's current algorithms. They would be lost otherwise, because sshd reads only the
+    first line of each directive.
     """
     lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
     needs_host_keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)

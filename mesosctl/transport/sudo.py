@@ -1,9 +1,9 @@
 """Becomes root in an SSH session, through sudo if necessary, in order to run a script or write a file.
 
-The user's login shell is unknown. It may be tcsh or fish, which parse quotes and line ends differently, or no real
-shell at all, as with a forced command. So it is given one plain command line, which starts `sh` and contains the
-script. The script is preceded by a command that prints a random marker line. Anything before that marker is treated as
-a message from the host.
+The user's login shell is unknown. It may be tcsh or fish, which parse quotes and line ends differently from sh. So the
+login shell gets one plain command line, which starts `sh` and contains the script. There may also be no real shell at
+all, as with a forced command. To detect that, a command before the script prints a random marker line. Any output
+before the marker is treated as a message from the host.
 
 The sudo password must not be sent in advance on standard input. With NOPASSWD, the script would read the password as
 its input, and might execute it as a command. After a wrong password, sudo would take the lines of the script's input as
@@ -32,7 +32,7 @@ SUDO_TIMEOUT_SECONDS = 60.0
 MAX_PREAMBLE_BYTES = 4096
 """The most bytes that are kept of what a host prints before the marker line."""
 NOT_PERMITTED = re.compile(r"not in the sudoers|not allowed to|may not run")
-"""Matches what sudo prints after it has accepted the password of a user who may not use it."""
+"""Matches what sudo prints if the password was correct, but the user is not allowed to use sudo."""
 GIVE_SUDO_PASSWORD_FIX = (
     "set ssh.sudo_password (env:NAME or file:PATH), type it on a terminal (-K), or allow sudo with NOPASSWD"
 )
@@ -58,13 +58,14 @@ class Greeting:
     def command(self) -> str:
         """The sh command that prints the marker line.
 
-        Its quotes keep an echo of the command from looking like the marker.
+        A host without a real shell may echo the command back. The quotes around `begin` make that echo differ from the
+        marker.
         """
         return f"echo {self._nonce.decode()}-'begin'"
 
     @property
     def output_before_marker(self) -> str:
-        """The end of the output before the marker; empty if the host only echoes its input."""
+        """The last part of the output before the marker. Empty if the host only echoes its input."""
         return "" if self._host_echoes_input else self._preamble.decode("utf-8", "replace").strip()
 
     def feed(self, data: bytes) -> None:
@@ -83,7 +84,7 @@ class Greeting:
 class RootLauncher:
     """Starts a script as root in an SSH session.
 
-    The caller opens the session with this object's `command` and `on_output`, and then calls `enter` to answer sudo.
+    The caller opens the session with this object's `command` and `on_output`, and then calls `wait_for_root_shell`.
     """
 
     def __init__(self, host: Host, script: str, on_output: Callable[[bytes], None]) -> None:
@@ -92,9 +93,7 @@ class RootLauncher:
         self._prompt = f"{secrets.token_hex(8)}-pw"
         self._passwords_sent = 0
         self._time_left = 0.0
-        """The seconds that remain until the session's deadline, not counting the time that the operator takes to
-        type.
-        """
+        """The seconds that remain until the session's deadline. Time that the operator spends typing is not counted."""
         self._root_greeting = Greeting(on_output)
         """Waits for the marker that root's shell prints before it runs the script."""
         self._login_greeting = Greeting(self._root_greeting.feed)
@@ -137,7 +136,8 @@ class RootLauncher:
                 session.send(password.encode() + b"\n")
 
             while not self._root_greeting.over:
-                # sudo prompts on standard error. A prompt beyond those that were answered is a new one.
+                # sudo prompts on standard error. If there are more prompts than passwords sent, sudo is waiting for a
+                # password.
                 if session.errors.count(self._prompt) > self._passwords_sent:
                     return True
                 if not session.wait():
@@ -165,10 +165,11 @@ class RootLauncher:
         raise self._make_refusal(session, "sudo refused")
 
     def _supply_password(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
-        """Give sudo the inventory's password, or else one that the operator types. Raise TransportError if none works.
+        """Give sudo a password, and raise TransportError if no password works.
 
-        The login password is tried before the operator is asked. sudo is kept waiting while the operator types, because
-        PAM counts an abandoned prompt as a failed login.
+        If the inventory has a sudo password, only that is tried. Otherwise the login password is tried, and then the
+        operator is asked. sudo is kept waiting while the operator types, because PAM counts an abandoned prompt as a
+        failed login.
         """
         name, ssh = self._host.name, self._host.ssh
         if password := get_secret_value(ssh.sudo_password):
@@ -181,7 +182,8 @@ class RootLauncher:
                 fix="correct the secret that ssh.sudo_password refers to",
             )
 
-        # Hosts with the same user and login password share what the operator types.
+        # The second argument of `Question` is a key for the answer. So a password that the operator types is reused for
+        # all hosts with the same user and login password.
         reply = prompts.find_answer(
             Question(Purpose.SUDO, (ssh.user, ssh.password)),
             name,

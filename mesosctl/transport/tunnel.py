@@ -1,8 +1,8 @@
 """Opens TCP connections from this machine to a cluster's services through SSH tunnels.
 
-`route.py` uses a `Forwarder` for services that cannot be reached directly. The "target" is the host on which the
-service runs. The "carrier" is the host to which mesosctl logs in, and which makes the TCP connection. Normally the
-target is its own carrier. A "substitute" is a master or Marathon host that carries the connection if the target cannot.
+`route.py` uses a `Forwarder` for services that cannot be reached directly. The service runs on the "target" host.
+mesosctl logs in to a "carrier" host, and the carrier makes the TCP connection to the service. Normally the target is
+its own carrier. If that fails, a master or Marathon host can be the carrier instead, and is then called a "substitute".
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ MAX_SUBSTITUTES = 3
 HOST_DOWN_CAUSES = ("unresolvable", "unreachable", "refused", "timeout", "proxy-command")
 """The values of `TransportError.cause` that mean that a host is down.
 
-Only after one of these is a login to another host worth trying.
+A login to another host is worth trying only after such a failure.
 """
 
 
@@ -50,10 +50,10 @@ class Forwarder:
         self._connections: dict[str, SshConnection] = {}
         self._login_locks = {host.name: threading.Lock() for host in cluster.hosts}
         self._failures: dict[str, NoTunnel] = {}
-        """Why hosts could not carry a connection when they were last tried."""
+        """For each host that failed as a carrier when it was last tried, the reason."""
 
     def dial(self, host: str, port: int) -> socket.socket:
-        """Return a socket that is connected to a port of a host, which is given by name or address.
+        """Return a socket that is connected to `port` on `host`. The host is given by its name or its address.
 
         Raise NoTunnel if no carrier works, and another TransportError if the target does not accept the connection.
         """
@@ -77,7 +77,8 @@ class Forwarder:
     def dial_from(self, carrier: Host, address: str, port: int) -> socket.socket:
         """Return a socket for a connection that `carrier` makes to an address and port.
 
-        Raise NoTunnel, and remember it, if the carrier fails. Raise another TransportError if the target refuses.
+        If the carrier fails, remember the failure and raise NoTunnel. Raise another TransportError if the target
+        refuses.
         """
         self._failures.pop(carrier.name, None)
         try:
@@ -91,8 +92,8 @@ class Forwarder:
         except ConnectionLost as error:
             failure = NoTunnel("unreachable", f"the connection was lost ({error})", host=carrier.name)
         except TransportError as error:
-            # After `connection-lost`, callers assume that their request may have arrived. Here nothing has been sent
-            # yet, so the cause is changed.
+            # Callers take the cause `connection-lost` to mean that their request may have arrived. Here nothing has
+            # been sent yet, so report the cause `unreachable` instead.
             cause = "unreachable" if error.cause == "connection-lost" else error.cause
             failure = NoTunnel(cause, error.what, host=carrier.name, fix=error.fix)
             failure.is_bastions = isinstance(error, BastionError)  # whether it is the bastion's failure
@@ -114,14 +115,15 @@ class Forwarder:
 
     def _list_carriers(self, target: Host | None, address: str) -> list[Host]:
         """Return the hosts that may carry a connection, the most promising first."""
-        # Firewalls admit Marathon's hosts and the masters to the most ports.
+        # Marathon hosts and masters make the best substitutes, because the cluster's firewalls let them reach the most
+        # ports.
         servers = (*self._cluster.with_role(Role.MARATHON), *self._cluster.with_role(Role.MASTER))
         servers = servers or self._cluster.hosts
-        # On any other host, a loopback address would lead to the wrong machine.
+        # A loopback address means a different machine on each host, so no substitute can be used.
         if is_loopback(address):
             return [target or servers[0]]
 
-        # Prefer substitutes that have not failed, and among them those to which a connection is already open.
+        # Prefer substitutes that have not failed. Among those, prefer hosts that already have an open connection.
         others = {host.name: host for host in servers if host is not target}.values()
         substitutes = sorted(others, key=lambda host: (host.name in self._failures, host.name not in self._connections))
 
@@ -135,9 +137,10 @@ class Forwarder:
     ) -> socket.socket:
         """Try the target as its own carrier, after a substitute could not connect to the target's port.
 
-        The target is not tried again if it is among the `failures` of this call. The substitute's error (`refusal`)
-        proves little, because a firewall may block the substitute. So that error is raised only if the target seems to
-        be down. Otherwise the target's own failure is raised.
+        `refusal` is the substitute's error. It proves little, because a firewall may be blocking the substitute.
+
+        The target is not tried again if it is already among the `failures` of this `dial`. If the target fails too, its
+        own failure is raised. Only if the target seems to be down is `refusal` raised instead.
         """
         own_failure = next((failure for failure in failures if failure.host == target.name), None)
         # The target was skipped because it had failed in an earlier call. It may be back by now.
@@ -153,8 +156,8 @@ class Forwarder:
     def _is_worth_trying(self, carrier: Host, failures: list[NoTunnel]) -> bool:
         """Return whether to try another carrier after these failures.
 
-        A useless login takes time, and may count towards a ban, as by fail2ban. So a new login is made only if the
-        other carriers were simply down, and if `carrier` is not behind a bastion that has failed.
+        A useless login takes time, and may count towards a ban by a tool such as fail2ban. So a new login is made only
+        if the other carriers were simply down, and `carrier` is not behind a bastion that has failed.
         """
         if carrier.name in self._connections:
             return True
@@ -186,7 +189,10 @@ class Forwarder:
 
 
 def _wrap_in_socket(channel: Channel) -> socket.socket:
-    """Return a socket whose data two threads copy to and from the channel. Closing the socket closes the channel."""
+    """Return a socket that behaves like the channel. Closing the socket closes the channel.
+
+    Two threads copy the data between the channel and the other end of a socket pair.
+    """
     ours, theirs = socket.socketpair()
 
     def copy_to_channel() -> None:
