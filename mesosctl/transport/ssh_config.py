@@ -133,10 +133,10 @@ class SshConfiguration:
     """The first line that is beyond what this module can evaluate. If there is one, `ssh -G` is used for all
     servers.
     """
-    beside: str = ""
-    """The file and line of the first relative Include that OpenSSH would not find, or "".
+    include_missed_by_openssh: str = ""
+    """The file and line of the first Include that this module found but OpenSSH would not find, or "".
 
-    This module also looks beside the including file, whereas OpenSSH looks only in ~/.ssh.
+    For a relative path, OpenSSH looks only in ~/.ssh. This module also looks in the folder of the including file.
     """
     by_user: bool = False
     """Whether some settings depend on the user who logs in (`Match user`)."""
@@ -285,10 +285,10 @@ class SshConfiguration:
                 fix="install the OpenSSH client on this machine, or set ssh.config in the inventory to a simpler "
                 "configuration",
             )
-        if self.beside:
+        if self.include_missed_by_openssh:
             raise MesosctlError(
                 "OpenSSH looks for a relative Include in ~/.ssh, but the file does not exist there",
-                where=self.beside,
+                where=self.include_missed_by_openssh,
                 fix=f"use its full path, because only OpenSSH can evaluate {self.beyond.directive} at "
                 f"{self.beyond.where}",
             )
@@ -441,7 +441,7 @@ class SshConfiguration:
             for folder in (Path("~/.ssh").expanduser(), file.parent):
                 if names := sorted(glob.glob(os.path.join(folder, expanded))):
                     if not os.path.isabs(expanded) and folder != openssh_folder:
-                        self.beside = self.beside or where
+                        self.include_missed_by_openssh = self.include_missed_by_openssh or where
                     yield from map(Path, names)
                     break
 

@@ -193,23 +193,23 @@ def _wrap_in_socket(channel: Channel) -> socket.socket:
 
     Two threads copy the data between the channel and the other end of a socket pair.
     """
-    ours, theirs = socket.socketpair()
+    caller_end, thread_end = socket.socketpair()
 
     def copy_to_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
-            while data := theirs.recv(COPY_BYTES):
+            while data := thread_end.recv(COPY_BYTES):
                 channel.sendall(data)
             channel.shutdown_write()
 
     def copy_from_channel() -> None:
         with suppress(OSError, SSHException, EOFError):
             while data := channel.recv(COPY_BYTES):
-                theirs.sendall(data)
+                thread_end.sendall(data)
         with suppress(OSError):
-            theirs.shutdown(socket.SHUT_RDWR)  # wakes the other thread
+            thread_end.shutdown(socket.SHUT_RDWR)  # wakes the other thread
         with suppress(OSError, SSHException, EOFError):  # the connection may have ended first
             channel.close()
 
     for copy in (copy_to_channel, copy_from_channel):
         threading.Thread(target=copy, daemon=True).start()
-    return ours
+    return caller_end
