@@ -1,9 +1,11 @@
 """`mesosctl bootstrap`: brings the selected hosts to the state that the inventory declares.
 
 The command (`cli/setup/bootstrap.py`) reads the inventory, has the operator confirm unknown host keys, and passes a
-`Bootstrap` to `runner.perform`. The runner locks the hosts, gathers their facts and resolves the cluster. It then calls
-the methods `plan`, `check` and `preview`, asks the operator "Make these changes?", and calls `apply`. `mesosctl plan`
-is the same operation as a dry run: it ends after the preview.
+`Bootstrap` to `runner.perform`. The runner locks the hosts and gathers their "facts", which are what each host reports
+about itself. It then calls the methods `plan`, `check` and `preview`, asks the operator "Make these changes?", and
+calls `apply`. `mesosctl plan` is the same operation as a dry run: it ends after the preview.
+
+The work is divided into stages, such as `packages` and `configure`. The option `--limit` selects hosts or stages.
 
 Each method gets a *context*, which holds the cluster, the hosts' facts and the command's options. `refuse` raises
 RefusedError for the problems that the operator has not overridden with `--accept`, and returns if there are none.
@@ -45,26 +47,29 @@ class BootstrapPlan(Plan):
     exposure: str = ""
     """A warning that says who will be able to run commands as root, if new hosts are set up without passwords."""
     lost_data: Problem | None = None
-    """What is left to repair afterwards, if ZooKeeper's servers were reinstalled."""
+    """The loss of data to warn about, if ZooKeeper's servers were reinstalled. `bootstrap` does not repair it."""
 
 
 @dataclass
 class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
-    """Applies all stages to all hosts, or those that `--limit` selects. Only what differs is changed.
+    """Applies the selected stages to the selected hosts. Only what differs from the inventory is changed.
 
-    The outcome is always an `Upgraded`, because any run may turn out to install a new version. If it does not, only the
-    outcome's report is filled in.
+    The outcome is always an `Upgraded`, because any run may turn out to install a new version. If no new version is
+    installed, only the outcome's report is filled in.
     """
 
     action: str = "bootstrap"
     use_canary: bool = True
-    """Whether a new version of Mesos or ZooKeeper is tried on a canary before the other hosts get it."""
+    """Whether a new version of Mesos or ZooKeeper is first tried on a "canary" host, before the others get it."""
     preflight: bool = False
-    """Whether new hosts must pass the preflight checks, those of `mesosctl check`. `--yes` turns this off."""
+    """Whether new hosts must first pass the checks of `mesosctl check`. `--yes` turns this off."""
     may_shrink = True
-    """The inventory may have lost all hosts but one server, without being taken for that of another cluster."""
+    """Accept an inventory in which only one of the cluster's servers is left.
+
+    Such an inventory would otherwise be assumed to describe another cluster.
+    """
     shows_left_out = True
-    """The operator is told of default settings that this cluster cannot have."""
+    """Tell the operator about default settings that cannot be applied to this cluster."""
 
     def plan(self, context: ClusterReader) -> BootstrapPlan:
         """Return a plan with one step for each stage. Only its dry run will show what those steps change."""
@@ -72,10 +77,10 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         return BootstrapPlan(**plan.fields(), lost_data=_find_loss_to_announce(context))
 
     def check(self, plan: BootstrapPlan, context: ClusterReader) -> None:
-        """Raise RefusedError for the dangers that only `bootstrap` has.
+        """Raise RefusedError for the dangers that are specific to `bootstrap`.
 
-        A check that protects a stage, whichever command applies it, belongs in `tasks/safety_checks` instead. The
-        runner makes those checks next.
+        Checks that every command must make before it applies a stage belong in `tasks/safety_checks` instead. The
+        runner makes those checks after this method.
         """
         require_intact_data(context)
 
@@ -93,7 +98,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     def preview(self, plan: BootstrapPlan, context: ClusterReader) -> BootstrapPlan:
         """Print the warnings, and return the plan with its dry run and with any upgrade that the dry run reveals.
 
-        With `--yes` nobody reads a dry run, so one is made only if it is needed to detect an upgrade.
+        With `--yes`, nobody reads the preview. A dry run is then made only if it is needed to detect an upgrade.
         """
         plan = replace(plan, exposure=describe_exposure(context))
         _announce_side_effects(plan, context)
@@ -114,7 +119,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 
     def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
         """Apply the plan's steps. The outcome's report has each host's results, also after a failure or Ctrl-C."""
-        # A new agent can register only once the masters know its credentials, even if --limit leaves them out.
+        # A new agent can register only once the masters know its credentials. So update the masters first, even if
+        # `--limit` does not select them.
         if masters := _find_masters_lacking_logins(context):
             report = context.on(*masters).apply_steps(
                 [agent_logins.make_logins_step(context.cluster)], release_locks=True
@@ -142,13 +148,14 @@ def _apply_as_upgrade(plan: BootstrapPlan, context: ClusterWriter) -> canary.Upg
     if plan.upgrade.finalizes_earlier:
         canary.finalize_earlier(context)
 
-    # The first step copies the files that a rollback needs. `bootstrap` changes the version of no OS package.
+    # The first step copies the files that a rollback needs. `versions` is empty, because `bootstrap` never changes the
+    # version of an OS package.
     steps = [upgrade.keep_step(versions={}), *plan.steps]
     return canary.roll_out(context, plan.upgrade.before, plan.upgrade.canaries, steps, implicit=True)
 
 
 def _has_unfinished_upgrade(context: ClusterReader) -> bool:
-    """Return whether this run completes an interrupted upgrade. Only a run through all stages can."""
+    """Return whether this run completes an interrupted upgrade. A run that skips some stages never does."""
     if context.limit.stages is not None:
         return False
     return any(context.facts[host.name].upgrading for host in context.limit.hosts if host.name in context.facts)
@@ -159,7 +166,7 @@ def _installs_software(context: ClusterReader) -> bool:
 
 
 def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
-    """Return the masters outside `--limit` that need the credentials of the agents that this run configures."""
+    """Return the masters that `--limit` leaves out, but that need the credentials of the selected agents."""
     configures = context.limit.stages is None or hooks.CONFIGURE in context.limit.stages
     return agent_logins.find_masters_to_update(context) if configures else []
 
@@ -168,9 +175,9 @@ def _find_masters_lacking_logins(context: ClusterReader) -> list[Host]:
 
 
 def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
-    """Refuse a `--limit` that configures agents without upgrading them.
+    """Refuse a `--limit` that configures agents, but skips the stage that upgrades them.
 
-    Their present release may be unable to start with the new configuration.
+    The agents' present release may be unable to start with the new configuration.
     """
     only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
     if only_configures and implicit.is_possible(context):
@@ -178,16 +185,18 @@ def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
 
 
 def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
-    """Refuse a run with `--limit` that would adopt a new edition (a set of defaults for the inventory) too early.
+    """Refuse a run with `--limit` that raises the cluster's edition while some hosts still need an upgrade.
 
-    Such a run would record the edition, and leave the upgrade of the other hosts for later.
+    An edition is a numbered set of defaults for the inventory. Such a run would record the new edition, and leave the
+    upgrade for later. A rollback of that upgrade could not undo the edition.
     """
     is_limited = not context.is_whole or context.limit.stages is not None
     refusals = edition.check_before_upgrade(context.cluster, context.facts)
     if not (refusals and is_limited):
         return
 
-    # `context.source` is an offline bundle. With one, only a dry run knows whether the hosts have its runtime.
+    # `implicit.is_possible` guesses from the facts whether an upgrade is due. That guess does not work if the software
+    # comes from an offline bundle (`context.source`), where only a dry run can tell.
     if not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
         refuse(refusals, context.accepted)
 
@@ -200,10 +209,11 @@ def describe_exposure(context: ClusterReader) -> str:
     facts = context.facts
     selected = [host.name for host in context.limit.hosts if host.roles and host.name in facts]
 
-    # `enabled` lists the cluster's services on a host, so it is empty on a new one.
+    # `enabled` lists the cluster's services on a host, so it is empty on a new host.
     if all(facts[name].enabled for name in selected):
         return ""
 
+    # Accepting `mesos-foreign` lets mesosctl take over a Mesos that was installed by hand. Such a cluster is not new.
     is_taken_over = any(problem.id == "mesos-foreign" for problem in context.accepted.problems)
     is_new = not is_taken_over and not any(host_facts.enabled for host_facts in facts.values())
     return open_cluster.build_warning(context.cluster, is_new=is_new)
@@ -219,7 +229,7 @@ def _find_loss_to_announce(context: ClusterReader) -> Problem | None:
 
 
 def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
-    """Print what the operator should know before confirming the plan, and what no dry run shows."""
+    """Print the effects that the operator should know before confirming the plan, but that a dry run does not show."""
     cluster, events = context.cluster, context.events
 
     if masters := _find_masters_lacking_logins(context):
@@ -244,7 +254,7 @@ def _announce_side_effects(plan: BootstrapPlan, context: ClusterReader) -> None:
 def _warn_of_unknown_names(context: ClusterReader) -> None:
     """Warn if the hosts outside `--limit` will not be able to resolve the name of a new agent.
 
-    An agent registers under its name, and only the hosts of this run get that name in /etc/hosts.
+    An agent registers under its name, and only the selected hosts get that name in /etc/hosts.
     """
     cluster, facts = context.cluster, context.facts
     selected = facts.keys() & {host.name for host in context.limit.hosts}
@@ -261,6 +271,10 @@ def _warn_of_unknown_names(context: ClusterReader) -> None:
 
 
 def _registers_under_a_new_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Return whether a host's agent is new, or is a copy of another that is still configured with that one's name."""
+    """Return whether the host's agent will register under a new name that needs a line in /etc/hosts.
+
+    That applies to a new agent. It also applies to a clone of a machine that is still configured with the original's
+    name.
+    """
     needs_resolving = agent_hostname(cluster, host) == host.name and has_line(host)
     return needs_resolving and facts.mesos.agent_hostname != host.name

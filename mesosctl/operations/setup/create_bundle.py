@@ -1,7 +1,7 @@
 """The operation behind `mesosctl bundle create`, which prepares an installation on hosts without internet.
 
-It downloads the software that the cluster needs, and any further packages and Docker images, and writes them to one
-file, the "bundle". It runs on this machine, and changes no host.
+The operation downloads the software that the cluster needs, and any further packages and Docker images. It writes
+everything to one file, the "bundle". It runs on the operator's machine, and changes no host.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class BundleCreated(Outcome):
 
 @dataclass(kw_only=True)
 class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
-    """Downloads the contents of an offline bundle for the operating systems in `systems`, and writes it to `file`."""
+    """Downloads the software for the operating systems in `systems`, and writes the bundle to `file`."""
 
     cluster: Cluster
     file: Path
@@ -48,19 +48,19 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
     packages: Sequence[str]
     images: Sequence[str]
     apps: Sequence[str]
-    """The files with definitions of apps, whose Docker images are added to the bundle."""
+    """The paths of files with app definitions. The Docker images of these apps are added to the bundle."""
     repo_files: Sequence[Path]
     """The .repo files that define the distribution's package repositories. Only dnf needs them."""
     tell: Callable[[str, int, int], None]
-    """Receives the progress: what is being fetched, the bytes that have arrived, and their expected total."""
+    """A callback for the progress. It gets what is being fetched, the bytes received, and the expected total."""
     _parts: Path = field(init=False)
 
     @contextmanager
     def scope(self, *, dry_run: bool) -> Iterator[None]:
-        """Provide the folder for the downloaded parts while the operation runs.
+        """Provide the folder for the downloads while the operation runs.
 
-        A dry run uses a temporary folder. A real run uses `FILE.parts`, which survives a failure, so that the next run
-        can continue.
+        A dry run uses a temporary folder. A real run uses `FILE.parts`. That folder survives a failure, so that the
+        next run need not download everything again.
         """
         lasting_folder = f"{self.file}.parts"
         try:
@@ -99,7 +99,7 @@ class CreateBundle(LocalOperation[BundlePlan, BundleCreated]):
 
 
 def gather_host_systems(context: ClusterReader) -> list[TargetSystem]:
-    """Ask the hosts for their operating systems. Raises MesosctlError if one does not answer."""
+    """Ask the hosts for their operating systems. Raises MesosctlError if a host does not answer."""
     with replace(context, action="bundle create").open_run() as run:
         run.gather()
     for host in run.report.hosts.values():

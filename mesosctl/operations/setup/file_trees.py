@@ -20,7 +20,7 @@ from mesosctl.model import Cluster
 from mesosctl.operations.setup import rendered
 
 MAX_CHARACTERS_OF_COPIES = 100_000_000
-"""How many characters all hosts' copies of a file may have together. Above that, the file is written once."""
+"""The limit for the total size of all hosts' copies of one file. A larger file is written only once."""
 SHARED_FOLDER = "_shared"
 """The folder for files that are written once. No host can have this name."""
 
@@ -40,9 +40,10 @@ class FileTrees:
 
 
 def write_files(cluster: Cluster, family: str, directory: Path, *, force: bool, dry_run: bool) -> FileTrees:
-    """Render the files for hosts of an OS family, and write them unless this is a dry run.
+    """Render the files for hosts of an OS family, and write them to `directory` unless this is a dry run.
 
-    Raises RefusedError if the folder is not empty and `force` is not set, and UsageError if it cannot be written.
+    Raises RefusedError if the directory is not empty and `force` is not set. Raises UsageError if the directory cannot
+    be written.
     """
     trees = rendered.render_all_hosts(cluster, make_typical_facts(family))
     shared = _find_too_large_to_copy(trees)
@@ -58,7 +59,8 @@ def _write_trees(
 ) -> None:
     """Write each host's folder and the shared folder.
 
-    If a file was shared in an earlier run and no longer is, or the reverse, its old copy is deleted.
+    Since an earlier run, a file may have moved from the hosts' folders to the shared folder, or back. The copies in the
+    old place are deleted.
     """
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
@@ -82,7 +84,8 @@ def _prepare_folder(directory: Path, force: bool) -> None:
 def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict[str, rendered.Rendered]:
     """Return the files whose copies for all hosts would together exceed `MAX_CHARACTERS_OF_COPIES`, by path.
 
-    Such a file lists every host and is on every host, so its copies grow with the square of the number of hosts.
+    This happens in a large cluster, to a file that is on every host and has a line for every host. The total size of
+    its copies grows with the square of the number of hosts.
     """
     # A file of at most this size stays within the limit even if every host has a copy.
     harmless_size = MAX_CHARACTERS_OF_COPIES // (len(trees) or 1)
@@ -95,7 +98,7 @@ def _find_too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) ->
 
 
 def _write_tree(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
-    """Write the files below `root`, and delete the paths in `gone`, which an earlier run may have left there.
+    """Write the files below `root`, and delete the obsolete paths in `gone` if they exist.
 
     No file is left half written. Raises UsageError.
     """
@@ -148,7 +151,7 @@ def _list_parent_folders(path: str) -> tuple[str, ...]:
 
 
 def _create_file(path: str, file: rendered.Rendered) -> None:
-    """Create a file that has its final mode before it has any content. It is deleted if the write fails."""
+    """Create a file, and set its mode before writing the content. The file is deleted if the write fails."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         os.fchmod(descriptor, int(file.mode, 8))

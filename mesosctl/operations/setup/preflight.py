@@ -1,8 +1,8 @@
-"""Runs the preflight checks, which test whether hosts are fit to be set up, and change nothing.
+"""Runs the preflight checks, which test whether hosts are fit to be set up. The checks change nothing.
 
-`mesosctl check` runs them on the selected hosts. An interactive `bootstrap` runs them before it sets up new hosts. The
-checks themselves are in `inspection/check`. Each of their results is a `Problem`, and `refuse` raises RefusedError for
-the problems whose ids the operator has not passed to `--accept`.
+`mesosctl check` runs the checks on the selected hosts. An interactive `mesosctl bootstrap` runs them before it sets up
+new hosts. The checks themselves are in `inspection/check`. Each result is a `Problem`. `refuse` raises RefusedError for
+a problem, unless the operator has passed its id to `--accept`.
 """
 
 from __future__ import annotations
@@ -25,20 +25,20 @@ from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
 
 IGNORED_BY_BOOTSTRAP = (SAFETY, "lock", "proxy-override", "authentication")
-"""The checks whose results `bootstrap` ignores, because it deals with their subjects itself.
+"""The checks whose results `bootstrap` ignores, because `bootstrap` has its own handling of the same problems.
 
-The check for locks, for example, would find only the lock of `bootstrap`.
+The check for locks, for example, would find only the lock that `bootstrap` itself holds.
 """
 NOT_PRINTED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 """The checks whose warnings `bootstrap` does not print.
 
-These warnings only announce what `bootstrap` is about to install or change, which its plan shows anyway.
+These warnings only announce what `bootstrap` is about to install or change. The plan shows that anyway.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class Preflight:
-    """The findings of the checks, and the facts of the hosts that answered."""
+    """The findings of the checks, and the facts that the hosts have reported about themselves."""
 
     results: Sequence[Problem]
     facts: Mapping[str, Facts]
@@ -53,12 +53,13 @@ def check_hosts(context: ClusterReader) -> Preflight:
     with context.open_run() as run:
         gather_deeply(run)
         proxy.gather_proxy_facts(run)
-        # The selected hosts are compared with the hosts of ZooKeeper and the masters, even if those are not selected.
+        # Some checks compare the selected hosts with the hosts of ZooKeeper and the masters. So gather the facts of
+        # these servers too, even if they are not selected.
         unselected_server_facts = run.facts_of(
             [host for host in servers(context.cluster) if host.name not in run.report.hosts]
         )
-        # Find out about packages: what the hosts need from the offline bundle, or else what installing ours would
-        # change.
+        # With an offline bundle, find out which of its packages the hosts need. Without a bundle, predict which other
+        # packages the installation would remove or upgrade.
         if offline_bundle:
             offline_bundle.survey(run, steps_for(context.limit))
         else:
@@ -76,10 +77,10 @@ def have_passed(results: Sequence[Problem]) -> bool:
 
 
 def check_new_hosts(context: ClusterReader) -> None:
-    """Raise RefusedError if a host that has no services yet fails a check, unless the operator accepts that check's id.
+    """Raise RefusedError if a new host fails a check, unless the operator has accepted that check's id.
 
-    Warnings are printed. The results of hosts that are set up already are ignored, because `bootstrap` is also the cure
-    for many of their errors, such as an expired certificate.
+    A host is new if it has no services yet. Warnings are printed. Results for the other hosts are ignored, because
+    `bootstrap` must be able to run in order to repair them, for example after a certificate has expired.
     """
     new_hosts = _find_new_hosts(context)
     if not new_hosts:
@@ -99,7 +100,7 @@ def check_new_hosts(context: ClusterReader) -> None:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
             context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
 
-    # If no host could be logged in to, --accept would not help.
+    # If mesosctl could not log in to any host, `--accept` would not help.
     can_continue = bool(context.facts)
     errors = [replace(result, may_be_accepted=can_continue) for result in results if result.severity is Severity.ERROR]
     refuse(errors, context.accepted)
@@ -110,7 +111,8 @@ def check_new_hosts(context: ClusterReader) -> None:
 def _try_proxy_login(context: ClusterReader) -> None:
     """Test the proxy's user name and password from one host, and raise RefusedError if the proxy rejects them.
 
-    This comes before all hosts try their package sources, because so many wrong passwords would lock the account.
+    The other checks make every host contact its package sources through the proxy. With a wrong password, so many
+    failed logins could lock the account.
     """
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     if not (reached and context.cluster.proxy.configured):
@@ -128,8 +130,8 @@ def _try_proxy_login(context: ClusterReader) -> None:
 def _find_new_hosts(context: ClusterReader) -> list[str]:
     """Return the names of the selected hosts that have none of the cluster's services yet.
 
-    A host that does not answer counts as new only if the whole cluster is new. A running cluster works without that
-    host.
+    A host that does not answer counts as new only if the whole cluster is new. Otherwise one unreachable host would
+    block the `bootstrap` of a running cluster.
     """
     selected = [host.name for host in context.limit.hosts]
     # `facts.enabled` has the services that mesosctl has enabled on the host.

@@ -1,10 +1,10 @@
 """The operations behind `mesosctl proxy set` and `proxy unset`, and the proxy warnings that `bootstrap` prints.
 
-The proxy is the HTTP proxy through which the hosts reach the internet. The operations write or remove its settings for
-every tool on the hosts, such as the package manager and Docker, and for the cluster's own services.
+Some hosts reach the internet only through an HTTP proxy. The operations write or remove the proxy settings of every
+tool on the hosts, such as the package manager and Docker, and of the cluster's own services.
 
-A "trial" is a test request that a host sends through the proxy, and a "login" is the proxy's user name and password.
-`proxy_gate` has the safety check that makes such requests before the settings change.
+Before the settings change, a safety check in `proxy_gate` lets the hosts send test requests through the proxy. Such a
+request is called a "trial". The proxy's user name and password are its "login".
 """
 
 from __future__ import annotations
@@ -36,18 +36,18 @@ STEPS = (
 )
 """The steps of both operations.
 
-The first writes the settings of every tool, and restarts Docker. The others update the cluster's services that use the
-proxy.
+The first step writes the settings of every tool, and restarts Docker. The other steps update the cluster's services
+that use the proxy. With `canary`, one host is updated first, and the others follow only if it works.
 """
 
 
 class SetProxy(StepsOperation):
     """Writes the proxy settings to the selected hosts.
 
-    It tests the settings first, because a wrong password would cut every tool off from the internet.
+    The settings are tested first, because a wrong password would cut every tool off from the internet.
     """
 
-    # `check` tests the proxy, so the runner of operations need not.
+    # This class tests the proxy in `check`. The flag turns off the test that mesosctl would otherwise add.
     tries_proxy = True
 
     def __init__(self, url: str | None = None) -> None:
@@ -64,7 +64,7 @@ class SetProxy(StepsOperation):
         return replace(plan, changes_this_machine=True)
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
-        # This is the context with which `plan` has made the plan, so it has the edited inventory.
+        # The plan carries the context that it was made with. Unlike `context`, that one has the edited inventory.
         edited = plan.changes[0].context
         proxy_gate.try_changed_settings(edited, command=self.action, always=True)
         print_proxy_warnings(edited, overrides=True)
@@ -84,7 +84,7 @@ class SetProxy(StepsOperation):
 
 
 def _parse_proxy_url(url: str) -> ProxyUrl:
-    """Parse a URL from the command line. Raises UsageError if it is not a proxy's URL, or contains a login."""
+    """Parse a URL from the command line. Raises UsageError if it is not a valid proxy URL, or contains a login."""
     try:
         address = PROXY_ADDRESS.parse(url)
     except Wrong as wrong:
@@ -121,8 +121,8 @@ class UnsetProxy(StepsOperation):
 
 def _make_unset_step(step: Step) -> Step:
     """Return a step that applies `step` as if the cluster had no proxy."""
-    # Only the resources are computed without the proxy. The run itself keeps the declared cluster, so that diffs still
-    # mask the proxy's password.
+    # Only the desired files and services are computed without the proxy. The rest of the run still sees the real
+    # cluster, so that diffs still mask the proxy's password.
     return Step(
         step.stage, lambda cluster, host, facts: step.resources(_without_proxy(cluster), host, facts), Effect.REMOVE
     )
@@ -141,7 +141,8 @@ def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
     if not context.cluster.proxy.configured:
         return
     reached = proxy_gate.list_reached_hosts(context)
-    # The proxy is new if no host has it yet, which means that every reached host has other settings, or none.
+    # `find_previous_proxies` lists the hosts that have other proxy settings, or none. If it lists all reached hosts,
+    # the proxy is new.
     hosts_by_previous_proxy = proxy_gate.find_previous_proxies(context)
     is_new = sum(len(hosts) for hosts in hosts_by_previous_proxy.values()) == len(reached)
     for warning in _list_warnings(context, reached, is_new=is_new):
@@ -153,7 +154,7 @@ def print_proxy_warnings(context: ClusterReader, *, overrides: bool) -> None:
 def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
     """Yield the likely mistakes in the proxy settings, and advice about the settings that are new in this run.
 
-    Later runs do not repeat the advice, but `mesosctl check` gives it at any time.
+    Later runs do not repeat the advice, but `mesosctl check` always prints it.
     """
     yield from proxy_advice.warnings(context.cluster)
     if is_new:
@@ -172,13 +173,13 @@ def _warn_of_overrides(context: ClusterReader) -> None:
         run.gather()
         by_host = proxy_overrides.gather(run)
     for hosts, override in proxy_gate.group_by_finding(by_host):
-        # The run itself repairs Maven's settings.
+        # Maven needs no warning, because this run will repair Maven's settings.
         if override.tool != "maven":
             proxy_gate.warn_of_finding(context, hosts, override)
 
 
 def warn_of_outdated_apps(context: ClusterWriter) -> None:
-    """If the operation has changed the proxy settings of running agents, list the apps that still use the old ones."""
+    """Warn about apps that still use the old proxy settings, if the operation has changed them on running agents."""
     reports = context.change_log.reports
     if any(report.interrupted for report in reports):
         return
@@ -209,7 +210,7 @@ def warn_of_outdated_apps(context: ClusterWriter) -> None:
 
 
 def explain_failures(context: ClusterReader, report: Report) -> None:
-    """If downloads have failed because the proxy rejects the login, add that to the failures in the report.
+    """If downloads have failed because the proxy rejects the login, add that reason to the failures in the report.
 
     Package managers print only an HTTP status, which could also come from the mirror. So the proxy is tested from the
     first host that failed.

@@ -1,8 +1,10 @@
-"""Computes the files that mesosctl would write on a host, without contacting it, for `mesosctl render`.
+"""Computes the files that mesosctl would write on a host, for `mesosctl render`. No host is contacted.
 
-The files come from the resources of each component, such as ZooKeeper or Mesos. In some files mesosctl manages only a
-block or a single line, and only the host knows the rest. Such a block is rendered as the file `PATH.block-NAME`, and
-such a line as `PATH.setting-KEY`.
+Each component, such as ZooKeeper or Mesos, declares its "resources": the files, packages and services that a host must
+have. This module picks out the files.
+
+In some files, mesosctl manages only a block or a single line, and the rest of the file is unknown here. Such a block is
+rendered as the file `PATH.block-NAME`, and such a line as `PATH.setting-KEY`.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ class Rendered:
 
 
 def render_host(cluster: Cluster, host: Host, facts: Facts) -> list[Rendered]:
-    """Return all files that the components write on a host, in the order of the stages."""
+    """Return all files that the components write on a host, in the order in which `bootstrap` writes them."""
     return [file for name in COMPONENT_NAMES for file in render_component(name, cluster, host, facts)]
 
 

@@ -1,18 +1,18 @@
 """Implements `mesosctl reset`, which undoes everything that mesosctl changed on the hosts.
 
-A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. Each step has a stage,
-which gives it a name and a title, and a function that returns a host's resources, such as files, packages and services.
-A reset reverts each resource, so the `Command` resources here do their work in `revert`, and are never applied.
+A reset lists its steps in the order of a bootstrap, and then reverts them from last to first. Each `Step` has a named
+stage, and a function that returns a host's "resources": files, packages, services and commands. A reset reverts each
+resource. So the `Command` resources in this module do their work in `revert`, and their `apply` is never run.
 
-The agents stop their tasks, the services stop, their data is deleted if `--data` was given, and the components are
-uninstalled. The operator's SSH key is removed near the end. Finally mesosctl's own *notes* on the host, which list what
-it has changed there, are deleted once they are empty.
+In that reversed order, the agents first stop their tasks. Then the services stop, their data is deleted if `--data` was
+given, and the software is uninstalled. The operator's SSH key is removed near the end. mesosctl keeps *notes* on each
+host, which list what it has changed there. The notes are deleted last, if everything that they list has been undone.
 
-If the data stays, so do the secrets that are needed to use it: the masters' copy of the passwords, and the key of the
-apps' secrets. The cluster can then be installed again from any machine that runs mesosctl.
+If the data is kept, the secrets that are needed to use the data are kept too. These are the masters' copy of the
+passwords, and the key that encrypts the apps' secrets. The cluster can then be installed again from any machine.
 
-The components undo only what the inventory declares now. What remains from a host's former roles and settings is found
-through the host's notes: see `_list_leftovers`.
+The ordinary steps undo only what the inventory declares now. `_list_leftovers` adds what remains from a host's former
+roles and settings.
 
 `limit` is the selection of hosts and stages that `--limit` has made. `limit.stages` is None if all stages are selected.
 """
@@ -67,7 +67,7 @@ class ResetPlan(Plan):
     keep_access: frozenset[str]
     """The hosts that keep the operator's SSH key, because there is no other way to log in to them."""
     holdings: Sequence[Holdings] = ()
-    """For each agent, the tasks that will be stopped and the volumes that it has."""
+    """For each agent, its volumes and the tasks that will be stopped."""
 
 
 @dataclass(kw_only=True)
@@ -76,7 +76,7 @@ class Reset(Operation[ResetPlan, Outcome]):
 
     data: bool
     action = "reset"
-    # The operator may accept that this machine lacks the certificates and passwords of a secured cluster.
+    # With `--accept`, a secured cluster can be reset even if this machine lacks its certificates and passwords.
     works_without_vault = True
 
     def plan(self, context: ClusterReader) -> ResetPlan:
@@ -107,8 +107,8 @@ class Reset(Operation[ResetPlan, Outcome]):
     def impact(self, plan: ResetPlan, context: ClusterReader) -> Impact:
         """Return which hosts leave and which apps are interrupted.
 
-        The apps can be watched afterwards only if the reset covers all stages, and no host of ZooKeeper, a master or
-        Marathon.
+        mesosctl normally checks after an operation that the other apps still work (`is_watched`). That check is skipped
+        if the reset covers only some stages, or if it includes a host of ZooKeeper, a master or Marathon.
         """
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
@@ -129,8 +129,8 @@ class Reset(Operation[ResetPlan, Outcome]):
 def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     """Return a refusal if deleting the data would orphan tasks or volumes on agents that `--limit` leaves out.
 
-    That happens if all ZooKeeper servers are selected, because their data describes the whole cluster, including the
-    agents that are not selected. A refusal stops the reset, unless the operator overrides it with `--accept`.
+    That happens if all ZooKeeper servers are selected. Their data describes the whole cluster, including the agents
+    that are not selected. A refusal stops the reset, unless the operator overrides it with `--accept`.
     """
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -156,7 +156,8 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
 def _leaves_state_behind(context: ClusterReader) -> bool:
     """Return whether the reset covers a whole ZooKeeper ensemble that has data.
 
-    Only then are the secrets kept with the data. If the cluster lives on, a server that leaves it must not keep them.
+    Only such a reset leaves the cluster's secrets on the hosts, with the data. If the cluster keeps running on other
+    servers, a host that leaves it must not keep the secrets.
     """
     cluster = context.cluster
     servers = cluster.with_role(Role.ZOOKEEPER)
@@ -169,7 +170,7 @@ def _leaves_state_behind(context: ClusterReader) -> bool:
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
-    """Add a note to the report for each of these hosts that has not failed, saying that the operator's key was kept."""
+    """Note in the report that the operator's key was kept on these hosts. Hosts that have failed get no note."""
     for name in hosts - report.failures.keys():
         report.hosts[name].notes.append(KEY_KEPT_NOTE)
 
@@ -222,10 +223,10 @@ def refuse_quorum_loss(cluster: Cluster, limit: Limit) -> None:
 
 
 def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
-    """Return a step with its SSH access adjusted for a reset.
+    """Return a copy of `step` that removes the right SSH keys during a reset.
 
-    Hosts in `keep_access` keep the operator's key. On the others, the access that mesosctl has granted to accounts is
-    removed too.
+    Hosts in `keep_access` keep the operator's key. On the other hosts, the step also removes the cluster's keys from
+    all accounts.
     """
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
@@ -234,15 +235,18 @@ def _adjust_ssh_access(step: Step, keep_access: frozenset[str]) -> Step:
             return [item for item in declared if not _is_operator_key(item)]
         if "ssh_keys" not in step.stage.components:
             return declared
-        # This resource comes first, so it is undone last. The block of keys for the account that we log in with has to
-        # be removed together with the host's notes about that block.
+        # The added resource comes first in the list, so it is undone last. Before that, the ordinary resource removes
+        # the keys of the account that we log in with. It must find these keys still in place, so that it also deletes
+        # the host's notes about them.
         return [accounts.build_cluster_key_removal(cluster), *declared]
 
     return Step(step.stage, resources)
 
 
 def _spare_secrets(step: Step) -> Step:
-    """Return a step that leaves the key of the apps' secrets and the host's copy of the passwords in place."""
+    """Return a copy of `step` that deletes neither the key of the apps' secrets nor the host's copy of the
+    passwords.
+    """
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
@@ -259,9 +263,7 @@ def _is_operator_key(resource: Resource) -> bool:
 
 
 class DataFolder(NamedTuple):
-    """The names of the entries (files and subfolders) that the cluster's services write into one folder of data or
-    logs.
-    """
+    """The names of the files and subfolders that the cluster's services write into one data or log folder."""
 
     entries: tuple[str, ...] = ()
     """The entries of all services that are declared or configured to use the folder."""
@@ -275,7 +277,10 @@ def _list_data_deletions(cluster: Cluster, host: Host, facts: Facts) -> list[Res
 
 
 def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
-    """Return the data and log folders of all components by path, from the inventory and the host's configuration."""
+    """Return the data and log folders of all components, by path.
+
+    Both the folders that the inventory declares and the folders that the host is configured with are included.
+    """
     folders: dict[str, DataFolder] = {}
 
     def add(paths: Sequence[str], entries: tuple[str, ...], *, is_in_use: bool) -> None:
@@ -296,10 +301,10 @@ def _find_data_folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, 
 
 
 def _make_folder_cleanup(path: str, folder: DataFolder) -> Command:
-    """Return a resource whose reversal deletes what our services wrote into a folder, but not the folder itself.
+    """Return a resource whose reversal deletes what our services wrote into a folder.
 
-    The folder is removed with its component. If the host's notes do not list the folder as ours, only the entries of
-    installed services are certain to be ours, and the other entries stay.
+    The folder itself is removed later, when its component is uninstalled. If the host's notes do not list the folder as
+    ours, other programs may use it too. In that case, only the entries of installed services are deleted.
     """
     quoted = shlex.quote(path)
     entries = shlex.quote(format_entries(folder.entries))
@@ -327,7 +332,7 @@ def _find_installed_components(facts: Facts) -> list[Component]:
 def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the services of roles that the host no longer has.
 
-    They are stopped first, because they may depend on the services of the host's present roles.
+    These services are stopped before the others, because they may depend on the services of the host's present roles.
     """
     gone = (component for component in _find_installed_components(facts) if not host.has(component.role))
     return [ServiceRemoved(name=component.service, manager=facts.init) for component in gone]
@@ -336,7 +341,7 @@ def _list_former_services(cluster: Cluster, host: Host, facts: Facts) -> list[Re
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, releases, folders and files that earlier roles and settings may have left on a host.
 
-    Resources that the ordinary stages `packages` and `configure` undo are omitted.
+    A resource is omitted if the ordinary stage `packages` or `configure` already undoes it.
     """
     present = [
         item
@@ -360,7 +365,8 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     for component in COMPONENTS:
         resources += component.leftovers(cluster, host, facts)
 
-    # A command without a `revert` undoes nothing. The dict removes duplicates.
+    # Leave out what the ordinary stages undo. Their commands count only if they have a `revert`. The dict below removes
+    # duplicates.
     undone_elsewhere = {item.id for item in present if not isinstance(item, Command) or item.revert}
     return list({item.id: item for item in resources if item.id not in undone_elsewhere}.values())
 
@@ -376,9 +382,9 @@ def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
 
 
 def _make_notes_cleanup() -> Resource:
-    """Return a resource whose reversal deletes the folder of notes, provided that everything in them is undone.
+    """Return a resource whose reversal deletes the folder of notes, if every change that they list is undone.
 
-    Users are never removed, so notes about them do not count.
+    Unix accounts are never removed, so the `user` lines in the notes do not count.
     """
     return Command(
         name=f"folder {STATE_DIR}",

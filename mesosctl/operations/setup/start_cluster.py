@@ -20,15 +20,16 @@ from mesosctl.tasks.safety_checks import authority
 class StartCluster(Operation[Plan, Outcome]):
     """The operation that starts the installed services. It installs nothing.
 
-    A host that lacks a service is marked as failed only at the end, so that it does not hold up the other services.
+    If one of a host's services is not installed, the host is marked as failed only at the end. The host's other
+    services are therefore still started.
     """
 
     action = "start-cluster"
 
     def plan(self, context: ClusterReader) -> Plan:
         """Plan the steps that start the services, on all hosts but those with outdated secrets."""
-        # These hosts have certificates from before a rotation of the CA, as after a return to a snapshot. Their
-        # services would never become ready.
+        # These hosts still have certificates from before the CA was replaced, for example because a VM was reverted to
+        # a snapshot. Their services would never become ready.
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
         return plan_steps(context, [_skip_hosts(step, outdated_hosts) for step in make_start_steps()], question="")
 
@@ -38,7 +39,7 @@ class StartCluster(Operation[Plan, Outcome]):
             require_no_disaster(context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        """Start the services. Then mark each host as failed that has outdated secrets, or lacks one of its services."""
+        """Start the services. Then mark a host as failed if it has outdated secrets, or lacks one of its services."""
         report = context.apply_steps(plan.steps, release_locks=True)
         outdated_hosts = authority.find_hosts_behind(context.cluster, context.facts)
 
