@@ -107,15 +107,17 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         if not may_upgrade:
             return super().preview(plan, context)
 
-        tried = add_dry_run(plan)
-        assert tried.report
-        if tried.pending and (new_version := implicit.plan_upgrade(context, tried.report, use_canary=self.use_canary)):
+        previewed = add_dry_run(plan)
+        assert previewed.report
+        if previewed.pending and (
+            new_version := implicit.plan_upgrade(context, previewed.report, use_canary=self.use_canary)
+        ):
             refuse(edition.check_before_upgrade(context.cluster, context.facts), context.accepted)
-            return replace(tried, upgrade=new_version)
+            return replace(previewed, upgrade=new_version)
 
         # With --yes, this dry run served only to detect an upgrade. It is dropped, so that nothing is shown, and the
         # steps are applied even if it found no difference.
-        return tried if context.shows_preview or tried.report.interrupted else plan
+        return previewed if context.shows_preview or previewed.report.interrupted else plan
 
     def apply(self, plan: BootstrapPlan, context: ClusterWriter) -> canary.Upgraded:
         """Apply the plan's steps. The outcome's report has each host's results, also after a failure or Ctrl-C."""
