@@ -2,7 +2,9 @@
 
 Mesos calls this a nested container session. One connection starts the command and carries its output, and the agent
 kills the command when that connection ends. A second connection carries the command's input and the size of its
-terminal. `docker_session.py` is the alternative for Docker tasks on agents that cannot do this.
+terminal.
+
+Some agents do not support such sessions in Docker containers. `docker_session.py` is the alternative for those agents.
 """
 
 from __future__ import annotations
@@ -37,7 +39,7 @@ _RECORDIO_TYPE = "application/recordio"
 _JSON_TYPE = "application/json"
 _AGENT_STATE_ADVICE = "mesosctl nodes shows the state of the agent"
 _EXIT_CODE_BY_START_ERROR = {"No such file or directory": 127, "Permission denied": 126, "Exec format error": 126}
-"""The exit code that a shell has for each error in starting a program."""
+"""Maps each error that can occur when a program is started to the exit code that a shell would give for it."""
 
 
 class SessionError(MesosctlError):
@@ -51,7 +53,7 @@ class ContainerGoneError(SessionError):
 
 
 class CannotRunError(MesosctlError):
-    """The task has no such program, or it is not executable."""
+    """The task's container has no such program, or the program is not executable. `code` is the exit code to use."""
 
     def __init__(self, program: str, reason: str) -> None:
         super().__init__(reason, where=program)
@@ -59,9 +61,10 @@ class CannotRunError(MesosctlError):
 
 
 def choose_instance(state: AppState, name: str | None) -> Instance:
-    """Return the instance that `name` selects or, without a name, a running one. Raises MesosctlError.
+    """Return the instance in which to run the command. Raises MesosctlError if there is none.
 
-    An instance that has the current configuration and is not unhealthy is preferred.
+    `name` is a host name or a part of a task id. Without a name, a running instance is chosen. An instance is preferred
+    if it has the current configuration and is not unhealthy.
     """
     if name:
         return state.instance(name)
@@ -74,10 +77,13 @@ def choose_instance(state: AppState, name: str | None) -> Instance:
 
 
 def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
-    """Return the id of the task to enter, and the name of its container in a pod. For an app, that name is "".
+    """Return the id of the task in which to run the command, and the name of that task's container.
 
-    `id` is the app or pod. Without a `container`, a pod's first running container is chosen. `running` tells whether
-    the task with a given id is running. Raises UsageError.
+    `id` is the id of the app or pod. An app's instance has a single task, and the returned name is "".
+
+    A pod's instance has a task for each container, and `container` selects one of them by name. By default, the first
+    running container is chosen. `running` is a function that tells whether the task with a given id is running. Raises
+    UsageError if there is no such container.
     """
     # The task id of a pod's container is the instance's id, a dot, and the container's name, perhaps with a suffix.
     tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
@@ -105,8 +111,9 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
                 container_ids = [
                     (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
                 ]
-                # Use the newest status that has a container id. The first status of a pod's task names the executor's
-                # container, whose user may be root. If no status has an id, fall back to the executor's container.
+                # Use the newest status that has a container id. In a pod, a task's first status has the id of the
+                # executor's container instead of the task's, and a command there might run as root. Only if no status
+                # has an id is the executor's container used.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
                     newest = next(filter(None, reversed(container_ids)), {"value": executor["container"]})
                     containers[task["id"]] = ContainerId(newest)
@@ -124,7 +131,11 @@ def is_docker_task(agent_state: Json, id: str) -> bool:
 
 
 class TaskAgent:
-    """A client of the agent that runs a task. `connect` returns a new connection, because each stream needs its own."""
+    """A client of the agent that runs a task.
+
+    `connect` must return a new connection on every call, because the input and the output streams each need a separate
+    connection.
+    """
 
     def __init__(self, connect: Callable[[], HttpServer], host: str) -> None:
         self.connect = connect
@@ -155,12 +166,14 @@ class TaskAgent:
         return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
 
     def make_error(self, status: int, body: bytes) -> SessionError:
-        """Return the error, with advice if there is any, for a response that is not successful."""
+        """Return the error for an unsuccessful response of the agent. It includes advice if the cause is a known
+        one.
+        """
         message = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
 
         if status == 401:
             return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
-        # Mesos' API identifies this case only by the text.
+        # Mesos' API has no error code for an unknown container, so look at the text.
         if message.endswith("cannot be found"):
             return ContainerGoneError(message, where=self.host)
         if message.endswith("Nested containers are not supported"):
@@ -174,7 +187,11 @@ class TaskAgent:
 
 
 class AttachableSession(Protocol):
-    """A command in a task's container. `feed` and `interrupt` may be called from other threads."""
+    """A command that runs in a task's container.
+
+    The caller calls `start`, and then reads `output` to its end. Meanwhile, other threads may call `feed` to send
+    input, and `interrupt` to send SIGINT. Finally the caller calls `exit_code` and `close`.
+    """
 
     def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None: ...
 
@@ -190,7 +207,7 @@ class AttachableSession(Protocol):
 
 
 class TaskSession:
-    """An `AttachableSession` that the task's agent runs."""
+    """An `AttachableSession` that uses the agent's API. `parent` is the id of the task's container."""
 
     def __init__(self, agent: TaskAgent, parent: ContainerId) -> None:
         self._agent = agent
@@ -231,7 +248,8 @@ class TaskSession:
     def feed(self, inputs: Iterable[Input]) -> None:
         """Send the input to the command over a second connection.
 
-        If that fails, the command is killed. Otherwise it would wait forever, or take partial input to be complete.
+        If sending fails, this method kills the command. A command that kept running would either wait for input
+        forever, or take partial input to be complete.
         """
 
         def records() -> Iterator[bytes]:
@@ -246,7 +264,7 @@ class TaskSession:
                 if answer.status != 200:
                     raise self._agent.make_error(answer.status, answer.read())
         except (MesosctlError, OSError, http.client.HTTPException) as error:
-            # This also happens if the command has exited without reading all its input. The signal then does nothing.
+            # Sending also fails if the command has exited without reading all its input. The signal then does nothing.
             self._input_failure = error.what if isinstance(error, MesosctlError) else str(error)
             self._kill(signal.SIGKILL)
 
@@ -263,14 +281,15 @@ class TaskSession:
         except ContainerGoneError:
             raise SessionError("the task ended while the command was running", where=self._agent.host) from None
 
-        # If this fails, the agent removes the container together with its task.
+        # A failure to remove the nested container does no harm, because the agent also removes it when the task ends.
         with suppress(MesosctlError):
             self._agent.call("REMOVE_NESTED_CONTAINER", container_id=self._id)
 
         if status is None:
             raise SessionError("the command has ended, but its exit code is unknown", where=self._agent.host)
         code = os.waitstatus_to_exitcode(status)
-        if code < 0:  # the negated number of a signal
+        # A negative code is the negated number of the signal that killed the command.
+        if code < 0:
             code = 128 - code
         if self._input_failure and code == 128 + signal.SIGKILL:
             what = f"the command was killed, because its input could not be sent: {self._input_failure}"

@@ -1,9 +1,13 @@
-"""A client that lists the persistent volumes on a cluster's agents, and restores or purges destroyed ones.
+"""A client that lists the persistent volumes on a cluster's agents, and restores or purges destroyed volumes.
 
-mesosctl's own agent does not delete a destroyed volume at once. It keeps the data for a while as an *entry* in its
-*trash*, on the same disk, and may delete entries early when that disk fills up. An entry can be restored into a *live*
-volume, which is one that has not been destroyed. New data for a volume, such as a backup, is also first written to an
-entry, an *inbox*. Apache's agent has no trash, so only its live volumes are reported.
+The agent that comes with mesosctl does not delete a destroyed volume at once. It moves the data to a *trash* on the
+same disk, and keeps them there for a while as an *entry*. If the disk fills up, the agent may delete entries early. An
+entry can be restored into a *live* volume, that is, a volume that has not been destroyed.
+
+The trash is also used to fill a volume with new data, such as a backup. The data are first written to a new entry (an
+`Inbox`), and that entry is then restored into the volume.
+
+The agent of Apache Mesos has no trash, so only its live volumes are reported.
 """
 
 from __future__ import annotations
@@ -39,7 +43,12 @@ def id_prefix(app: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class StoredVolume(Volume):
-    """A live volume, or a destroyed one in the trash. Times are in seconds since the epoch; None means unknown."""
+    """A live volume, or a destroyed volume in the trash. Times are in seconds since the epoch, or None if unknown.
+
+    The last four fields tell how safe the data are in the trash. Once a disk is fuller than `trash_limit`, the agent
+    may delete entries before they expire. During an entry's first day, the agent waits until the disk is almost
+    completely full.
+    """
 
     entry: str = ""
     """The id of its entry in the trash, or "" for a live volume."""
@@ -47,10 +56,10 @@ class StoredVolume(Volume):
     """The root directory of its disk. Data is never moved from one disk to another."""
     used_bytes: int | None = None
     since: float | None = None
-    """When a live volume was created, or when the volume of an entry was destroyed."""
+    """For a live volume, when it was created. For an entry, when its volume was destroyed."""
     expires: float | None = None
     claim: str = ""
-    """For an entry, a prefix of persistence ids, or "".
+    """If an entry is to be restored into a future volume, the prefix of that volume's persistence id. Otherwise "".
 
     The next new volume on the entry's disk whose id has this prefix starts with the entry's data.
     """
@@ -58,15 +67,15 @@ class StoredVolume(Volume):
     used_by: tuple[str, ...] = ()
     """The ids of the executors that use it."""
     trash_room: int | None = None
-    """How many more bytes fit on its disk before the agent may empty the trash there, or None if there is no limit."""
+    """How many more bytes fit on the disk before it reaches `trash_limit`, or None if there is no limit."""
     room_until_filling: int | None = None
-    """How many more bytes fit on its disk before the disk comes close to `trash_limit`."""
+    """How many more bytes fit on the disk before it is close enough to `trash_limit` to deserve a warning."""
     trash_limit: float | None = None
-    """The fraction of the disk in use at which the agent may empty the trash."""
+    """How full the disk must be, as a fraction, for the agent to delete entries early."""
     young_trash_room: int | None = None
-    """The limit that replaces `trash_room` during the data's first day in the trash.
+    """Like `trash_room`, but up to the higher limit that applies during an entry's first day.
 
-    It is None after that day, and for agents up to release 0.6.0.
+    It is None after that day. Agents up to release 0.6.0 have no higher limit, and also report None.
     """
 
     @property
@@ -75,9 +84,9 @@ class StoredVolume(Volume):
         return self.trash_room if self.young_trash_room is None else self.young_trash_room
 
     def trash_caveat(self, incoming_bytes: int = 0) -> str:
-        """Return a clause to append to a plan's promise that this data is kept in the trash.
+        """Return a warning to append to a sentence such as "it will go to the trash".
 
-        It is empty unless the disk will be nearly full once `incoming_bytes` have been added.
+        The result is "" unless the disk will be nearly full once `incoming_bytes` have been written to it.
         """
         if self.room_until_filling is None or incoming_bytes < self.room_until_filling:
             return ""
@@ -86,16 +95,16 @@ class StoredVolume(Volume):
         return f", but only for a day if its disk is {self.trash_limit:.0%} full, and not at all if it fills up"
 
     def trash_keeps(self, incoming_bytes: int | None = 0) -> bool:
-        """Check whether the trash can still keep this data once `incoming_bytes` have been added to its disk.
+        """Check whether the trash can still keep this data once `incoming_bytes` have been written to the disk.
 
-        If that number is None, meaning unknown, the answer is yes only if the trash has no limit.
+        `incoming_bytes` is None if the amount is unknown. The answer is then True only if the trash has no limit.
         """
         room = self.room_until_deletion
         return room is None or (incoming_bytes is not None and incoming_bytes < room)
 
     @property
     def is_over_size(self) -> bool:
-        """Whether it is known to hold more than is reserved for it."""
+        """Whether the volume is known to use more space than is reserved for it."""
         return bool(self.megabytes and self.used_bytes and self.used_bytes > self.megabytes * 2**20)
 
 
@@ -122,13 +131,15 @@ class Holdings:
     retention: float = 0.0
     """For how many seconds the agent keeps a destroyed volume."""
     error: MesosctlError | None = None
-    """Why the agent gave no report, or only part of one. It may then have any tasks and volumes."""
+    """Why the agent gave no report, or an incomplete report. If this is set, the lists above may be incomplete."""
     work_dir: str = ""
     """The agent's work directory. Only operations that empty that directory set this."""
     deleted_early: tuple[DeletedEntry, ...] = ()
 
     def select_apps(self, is_selected: Callable[[str], bool]) -> Holdings:
-        """Return the part that belongs to the apps and pods whose id `is_selected` accepts."""
+        """Return a copy with only the tasks and volumes of certain apps and pods. `is_selected` is called with their
+        ids.
+        """
         return replace(
             self,
             tasks=tuple(item for item in self.tasks if is_selected(item.app)),
@@ -167,8 +178,8 @@ class Trash:
     def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
         """Return the tasks and live volumes of these apps and pods, for each agent.
 
-        `apps` are their JSON as Marathon reports it. If all are apps without volumes, only the hosts of their tasks are
-        asked.
+        `apps` has the JSON that Marathon reports for each app or pod. Normally all agents are asked. But if there are
+        only apps without volumes, it is enough to ask the hosts of their tasks.
         """
         asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
@@ -184,7 +195,8 @@ class Trash:
     def restore(self, entry: StoredVolume, volume: StoredVolume) -> None:
         """Put an entry's data into a volume.
 
-        The agent refuses if the volume is in use, or if it was reported as empty and no longer is.
+        The agent refuses if the volume is in use. It also refuses if `volume.empty` is true, but data have been written
+        to the volume since it was listed.
         """
         call = {"entry": entry.entry, "volume": volume.id, "replace": not volume.empty}
         self._request(entry.host, "POST", "/trash/restore", call)
@@ -219,10 +231,10 @@ class Trash:
         self._request(inbox.volume.host, "POST", "/trash/purge", {"entry": inbox.entry})
 
     def _fetch_live_holdings(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
-        """Return the tasks and the measured live volumes of the selected apps and pods on these hosts.
+        """Return the tasks and live volumes of the selected apps and pods on these hosts, with each volume's used size.
 
         An agent can only measure all its volumes at once. So a first pass finds the agents that have a selected volume,
-        and only those are asked to measure.
+        and only those agents are asked to measure.
         """
         holdings = {agent.host: agent.select_apps(is_selected) for agent in self.holdings(hosts)}
         holders = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
@@ -230,16 +242,18 @@ class Trash:
         return [replace(agent, trash=()) for agent in holdings.values()]
 
     def _fetch_details(self, report: AgentReport, measure: bool) -> Holdings:
-        """Extend an agent's basic report with the details of its volumes and its trash.
+        """Add the details of an agent's volumes, and its trash, to the basic `report` from its `/state`.
 
-        An agent without a trash keeps the basic report. A failure is returned in the field `error`.
+        If the agent has no trash, it cannot report these details. A failure is not raised, but returned in the field
+        `error`.
         """
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
         basic = Holdings(report.host, report.tasks, volumes, error=report.error)
 
         if report.error:
             return basic
-        if not self._cluster.can(Capability.TRASH):  # such as Apache Mesos
+        # Apache Mesos, for example, has no trash.
+        if not self._cluster.can(Capability.TRASH):
             return self._fill_in_used_by(basic) if basic.volumes and basic.tasks else basic
 
         try:
@@ -261,8 +275,8 @@ class Trash:
     def _fill_in_used_by(self, basic: Holdings) -> Holdings:
         """Fill in `used_by` for the volumes of an agent that has no trash.
 
-        This needs the operator API, because Apache's `/state` only adds up a task's resources and does not name its
-        volumes.
+        This needs the operator API. Apache's `/state` has only the total resources of each task, and does not say which
+        volumes the task uses.
         """
         try:
             state = self._request(basic.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
@@ -289,7 +303,7 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
 
     holders: dict[str, set[str]] = {}
     for user in users:
-        # A task without an executor of its own runs in one that has the task's id.
+        # If a task does not name an executor, Mesos runs it in an executor that has the task's id.
         executor = (user.get("executor_id") or user["task_id"])["value"]
         for resource in user.get("resources", ()):
             if persistence := resource.get("disk", {}).get("persistence"):

@@ -1,8 +1,8 @@
 """Asks a cluster's Mesos agents directly for their persistent volumes and running tasks.
 
-The masters and Marathon know only what ZooKeeper holds, which may be lost or older than the data on the hosts. So every
-agent in the inventory is asked, whether it is registered or not. Only `/state` is used, which is the same in every
-release of mesosctl and in Apache Mesos.
+The masters and Marathon know only what is stored in ZooKeeper. That information may be lost, or older than the data on
+the hosts. So this module asks every agent in the inventory, whether or not it is registered with the master. It uses
+only the route `/state`, which is the same in every release of mesosctl and in Apache Mesos.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _MARATHON_TASK = re.compile(rf"(.+?)\.(?:instance-|marathon-)?{_UUID}(?:\..+)?")
 """Matches a task id of Marathon. The first group is the app's id, with `_` for each `/`."""
 _MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}", re.DOTALL)
-"""Matches a persistence id of Marathon, `APP#NAME#UUID`. The first group is the app's id in the same form."""
+"""Matches a persistence id of Marathon, `APP#NAME#UUID`. The first group is the app's id, with `_` for each `/`."""
 
 
 class NotFoundOnAgent(MesosctlError):
@@ -77,7 +77,7 @@ class AgentReport:
     volumes: tuple[Volume, ...] = ()
     tasks: tuple[Task, ...] = ()
     error: MesosctlError | None = None
-    """Why the agent gave no report. It may then have any volumes and tasks."""
+    """Why the agent gave no report. If this is set, the agent's volumes and tasks are unknown."""
 
 
 def ask_agents(cluster: DeclaredCluster, connect: Connect, hosts: Sequence[Host] | None = None) -> list[AgentReport]:
@@ -124,7 +124,11 @@ def request_agent_json(server: HttpServer, host: str, method: str, path: str, bo
 
 
 def parse_agent_state(host: str, state: Json, work_dir: str) -> AgentReport:
-    """Return the report for an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
+    """Convert an agent's `/state` to a report.
+
+    The volumes' paths depend on the agent's work directory. `work_dir` is assumed if the state does not include the
+    agent's flags.
+    """
     work_dir = (state.get("flags") or {}).get("work_dir") or work_dir
     volumes = (
         _parse_volume(host, role, resource, work_dir)
@@ -136,9 +140,10 @@ def parse_agent_state(host: str, state: Json, work_dir: str) -> AgentReport:
 
 
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
-    """Return the report for a stopped agent, from the facts that were gathered about the files in its work directory.
+    """Return the report for a stopped agent, which cannot be asked.
 
-    The report lacks the volumes on other disks, and the sizes and container paths of all volumes.
+    `facts` describes the files that were found over SSH in the agent's work directory. So the report lacks the volumes
+    on other disks, and the sizes and container paths of all volumes.
     """
     paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
     volumes = (
@@ -154,7 +159,7 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
         for path in paths
     )
 
-    # `facts.owners` maps task ids to framework ids, and `facts.frameworks` maps those to names.
+    # `facts.owners` maps task ids to framework ids, and `facts.frameworks` maps framework ids to names.
     tasks = (
         Task(
             host=host,
@@ -170,12 +175,15 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
 
 
 def app_of_volume(persistence_id: str) -> str:
-    """Return the app or pod id in a persistence id of Marathon, such as `shop_db#data#UUID`, or "" for any other id."""
+    """Return the id of the app or pod that owns a volume: `shop_db#data#UUID` gives `/shop/db`.
+
+    Return "" if the persistence id was not made by Marathon.
+    """
     return _decode_app_id(_MARATHON_VOLUME.fullmatch(persistence_id))
 
 
 def app_of_task(task_id: str) -> str:
-    """Return the app or pod id in a task id of Marathon, or "" for any other id."""
+    """Return the id of the app or pod that owns a task, or "" if the task id was not made by Marathon."""
     return _decode_app_id(_MARATHON_TASK.fullmatch(task_id))
 
 
@@ -190,7 +198,8 @@ def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume
     persistence_id = disk["persistence"]["id"]
     source = disk.get("source") or {}
 
-    # A volume on a MOUNT disk takes up the whole disk. An absolute root replaces `work_dir` in these paths.
+    # A volume on a MOUNT disk takes up the whole disk. A disk's root may be relative to `work_dir`. If it is absolute,
+    # PurePosixPath ignores `work_dir`.
     if mount := (source.get("mount") or {}).get("root"):
         path = PurePosixPath(work_dir, mount)
     else:
@@ -210,8 +219,9 @@ def _parse_volume(host: str, role: str, resource: Json, work_dir: str) -> Volume
 
 
 def _read_framework_label(resource: Json) -> str:
-    """Return the framework id with which Marathon labelled a resource's reservation, or ""."""
-    # The newer format has a stack of reservations, whose last one applies. The older format has a single one.
+    """Return the framework id that Marathon has put in a label of the resource's reservation, or ""."""
+    # Mesos' newer format has a list `reservations`, in which the last item applies. The older format has a single
+    # `reservation`.
     reservations = resource.get("reservations") or [resource.get("reservation") or {}]
     reservation = reservations[-1]
     labels = (reservation.get("labels") or {}).get("labels") or ()

@@ -1,6 +1,6 @@
-"""Connects mesosctl to a cluster's ZooKeeper through SSH, so that ZooKeeper's port need not be reachable from here.
+"""Connects to a cluster's ZooKeeper through SSH, so that ZooKeeper's port need not be open to this machine.
 
-The client is that of the kazoo library, with its sockets replaced by SSH tunnels.
+This module uses the ZooKeeper client of the kazoo library, and replaces the client's sockets with SSH tunnels.
 """
 
 from __future__ import annotations
@@ -35,8 +35,8 @@ def open_session(
 ) -> Iterator[Any]:
     """Yield a connected kazoo client that has the cluster's credentials, and close it afterwards.
 
-    It tries `servers` in turn, by default all ZooKeeper hosts, for up to `seconds`. Raises MesosctlError if none
-    answers. Errors of kazoo inside the `with` block are converted to MesosctlError too.
+    The client tries `servers` in turn for up to `seconds`. By default it tries all ZooKeeper hosts. Raises
+    MesosctlError if no server answers. Errors of kazoo inside the `with` block are converted to MesosctlError too.
     """
     from kazoo.client import KazooClient
     from kazoo.exceptions import KazooException, NoAuthError
@@ -54,7 +54,7 @@ def open_session(
     failures: list[TransportError] = []
 
     def dial(**_: object) -> socket.socket:
-        """Open a tunnel to the next server. The address that kazoo passes is ignored, as it knows only placeholders."""
+        """Open a tunnel to the next server. The address that kazoo passes is only a placeholder, and is ignored."""
         try:
             return routes.dial(next(next_servers).name, cluster.zookeeper.client_port)
         except TransportError as error:

@@ -1,8 +1,10 @@
 """Parses the JSON or YAML text of a file that defines Marathon's apps, pods, groups or jobs.
 
-In fields where Marathon expects strings, such as `env` and `labels`, numbers and booleans keep the spelling that the
-user typed: `VERSION: 1.10` becomes "1.10", not 1.1. Syntax errors are reported with line and column, and common
-mistakes with a fix. In this module, `name` is the file's name as it appears in messages.
+Marathon expects only strings in some fields, such as `env` and `labels`. In those fields, a number or a boolean becomes
+a string with the spelling that the user typed: `VERSION: 1.10` becomes "1.10", not "1.1".
+
+A syntax error is reported with its line and column. For common mistakes, the error also suggests a fix. Throughout this
+module, `name` is the file's name as it appears in messages.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ _YAML_FIXES = {
     "@": "put a value that begins with @ in quotes",
     "*": "put a value that begins with * in quotes",
 }
-"""Advice for common YAML mistakes, keyed by the text that stands at the position of the error."""
+"""Advice for common YAML mistakes. Each key is the text that is found at the position of the error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +58,7 @@ def parse_documents(text: str, name: str) -> list[Any]:
 def warn_about_repeated_keys(text: str, name: str) -> list[str]:
     """Return a warning for each key that occurs twice in the same mapping.
 
-    The text must be one that `parse_documents` accepts.
+    Call this only after `parse_documents` has accepted the text.
     """
     repeated: list[tuple[str, str]] = []  # pairs of a position for the message, and a key
 
@@ -79,7 +81,7 @@ def warn_about_repeated_keys(text: str, name: str) -> list[str]:
 
 
 def _find_repeated_keys(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.ScalarNode]:
-    """Yield each key at or below a YAML node that repeats an earlier key of its mapping."""
+    """Yield each repeated key in a YAML node or its descendants. The first occurrence of a key is not yielded."""
     # An alias can lead to the same node again, or form a cycle.
     if node in visited:
         return
@@ -103,12 +105,14 @@ def _parse_json_or_yaml(text: str, name: str) -> list[Any]:
     The documents still contain `_Scalar`s. Raises UsageError for a syntax error.
     """
     start = text.lstrip()
-    # Try the JSON parser first: YAML forbids the tabs that JSON allows, and its error messages help less.
+    # Try the JSON parser first. The YAML parser rejects tabs, which JSON allows, and gives less helpful errors for
+    # JSON.
     if start.startswith(("{", "[", "//", "/*")):
         try:
             return [json.loads(text, parse_float=_parse_float, parse_constant=_parse_float)]
         except json.JSONDecodeError as error:
-            # YAML's flow style, such as {id: web}, also begins with a bracket.
+            # YAML's flow style, such as {id: web}, also begins with a bracket. So report the JSON error only if the
+            # text is unlikely to be YAML.
             is_flow_style = not name.endswith(".json") and re.match(r"[\[{\s]+\w+: ", start)
             if not (is_flow_style or name.endswith((".yaml", ".yml"))):
                 raise _explain_json_error(error, name) from None
@@ -135,7 +139,8 @@ def _explain_yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> Us
     if mark is None:
         return UsageError(what, where=name)
 
-    # PyYAML marks where it failed, and often also where the construct began. Look for a known mistake at both.
+    # PyYAML reports two positions: where it failed, and often also where the current construct began. Look for a known
+    # mistake at both positions.
     indexes = [position.index for position in (mark, error.context_mark) if position]
     fixes = (fix for mistake, fix in _YAML_FIXES.items() if any(text.startswith(mistake, index) for index in indexes))
     return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=next(fixes, None))
@@ -148,7 +153,8 @@ def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
         fix = 'remove it, write it as a field ("_comment": "…"), or use YAML'
         return UsageError("is not valid JSON: JSON has no comments", where=place, fix=fix)
 
-    # Look for a trailing comma. Python 3.13 reports the position of the comma, earlier releases that of the bracket.
+    # Look for a trailing comma. In Python 3.13, `error.pos` points to the comma. In earlier versions, it points to the
+    # closing bracket.
     before, comma, _ = error.doc[: error.pos + 1].rpartition(",")
     after_comma = error.doc[len(before) + 1 :]
     if comma and after_comma.lstrip().startswith(("}", "]")):
@@ -158,10 +164,11 @@ def _explain_json_error(error: json.JSONDecodeError, name: str) -> UsageError:
 
 
 def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = False) -> Any:
-    """Return a parsed value with every `_Scalar` replaced by a plain value, and with strings as keys.
+    """Return a copy of a parsed value in which every `_Scalar` is a plain value, and every key is a string.
 
-    With `as_text`, which applies within `STRING_ONLY_FIELDS`, numbers and booleans become strings. `path` is the
-    value's place in the document, for messages. Raises UsageError for infinity or NaN, which JSON cannot express.
+    With `as_text`, numbers and booleans become strings. It is set for everything inside one of the
+    `STRING_ONLY_FIELDS`. `path` is the value's place in the document, such as `.env.PORT`, for messages. Raises
+    UsageError for infinity or NaN, which JSON cannot express.
     """
     if isinstance(value, dict):
         fields = {key.text if isinstance(key, _Scalar) else str(key): item for key, item in value.items()}
@@ -179,7 +186,8 @@ def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = Fals
         return [_to_plain_value(item, f"{path}[{index}]", name, as_text=as_text) for index, item in enumerate(value)]
 
     if isinstance(value, _Scalar):
-        # An explicit `null` stays None, so that it omits a variable, as in JSON. An empty value becomes "".
+        # In a string-only field, `NAME: null` stays None, which means that the variable is not set, as it does in JSON.
+        # But `NAME:` without a value becomes "".
         is_explicit_null = value.value is None and value.text != ""
         if as_text and not is_explicit_null:
             return value.text
@@ -192,7 +200,10 @@ def _to_plain_value(value: object, path: str, name: str, *, as_text: bool = Fals
 
 
 class _Loader(yaml.SafeLoader):
-    """A YAML loader that keeps the spelling of scalars, and reads dates as strings, because JSON has no dates."""
+    """A YAML loader that returns numbers, booleans and null as `_Scalar`s.
+
+    It reads dates as strings, because JSON has no dates.
+    """
 
     def construct_spelled(self, node: yaml.ScalarNode) -> _Scalar:
         return _Scalar(yaml.SafeLoader.yaml_constructors[node.tag](self, node), node.value)

@@ -2,6 +2,9 @@
 
 A change is either a file with a definition, or an *assignment*: `KEY=VALUE` sets a field, and `KEY-` removes it. A key
 is a dotted path into the JSON, such as `env.DEBUG` or `container.portMappings.0.hostPort`.
+
+`ADDED_FIELDS` are the read-only fields that Marathon adds when it reports an app, such as `tasks`. They cannot be
+changed.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ Json = dict[str, Any]
 STRING_MAP_FIELDS = ("env", "environment", "labels")
 """The fields that map names to strings. Their keys may contain dots."""
 _POD_PATHS = {"instances": ["scaling", "instances"], "env": ["environment"]}
-"""For an app's field that a pod keeps elsewhere, its path in the pod."""
+"""Maps some fields of an app to the path at which a pod has the same setting."""
 _KEY_PATTERN = r"((?:env|environment|labels)\.[^=]+|[A-Za-z][\w.]*)"
 
 
@@ -31,11 +34,13 @@ def is_assignment(word: str) -> bool:
 
 
 def collect_changed_fields(app: Json, file: str | None, words: Sequence[str]) -> Json:
-    """Return the top-level fields of `app` that a definition file and the assignments in `words` change.
+    """Return the top-level fields of `app` that are changed by a definition file and by the assignments in `words`.
 
-    `app` is the current definition of an app or a pod. The file is applied first. Each field has its complete new
-    value, even if only a part of it changes. A field that an assignment removes has the value None. Raises UsageError
-    if the file does not define exactly this app, or if an assignment is invalid.
+    `app` is the current definition of an app or a pod, and is not modified. The file is applied first. Each returned
+    field has its complete new value, even if only a part of it changes. A field that an assignment removes has the
+    value None.
+
+    Raises UsageError if an assignment is invalid, or if the file defines anything other than this app.
     """
     changes: Json = {}
     if file is not None:
@@ -71,16 +76,16 @@ def with_port(app: Json, port: int) -> Json:
 
 
 def merge_changes(app: Json, changes: Json) -> Json:
-    """Return the app's complete definition with the changes applied, and without the fields that Marathon adds.
+    """Return the app's complete definition with the changes applied, and without the read-only fields.
 
-    A field can only be removed by sending a complete definition, because Marathon ignores null in a partial update.
+    The complete definition is needed to remove a field, because Marathon ignores null in a partial update.
     """
     fields = {**app, **changes}
     return {name: value for name, value in fields.items() if name not in ADDED_FIELDS and value is not None}
 
 
 def _parse_assignment(word: str) -> tuple[str, str | None] | None:
-    """Return the key and the value of an assignment, or None if the word is not one. The value of `KEY-` is None."""
+    """Return the key and the value of an assignment, or None for any other word. The value of `KEY-` is None."""
     if match := re.fullmatch(_KEY_PATTERN + "=(.*)", word, re.DOTALL):
         return match[1], match[2]
     if match := re.fullmatch(_KEY_PATTERN + "-", word):
@@ -89,7 +94,7 @@ def _parse_assignment(word: str) -> tuple[str, str | None] | None:
 
 
 def _split_key(key: str) -> list[str]:
-    """Split a dotted key into its parts. What follows `env.`, `environment.` or `labels.` stays one part."""
+    """Split a dotted key into its parts. The name of a variable or a label stays whole, even if it contains dots."""
     first, _, rest = key.partition(".")
     if not rest:
         return [first]
@@ -113,10 +118,10 @@ def _parse_value(path: Sequence[str], text: str | None) -> Any:
 
 
 def _set_at_path(definition: Json, path: Sequence[str], value: Any, key: str) -> None:
-    """Set the value at a path in the definition, creating missing objects on the way. A value of None removes it.
+    """Set the value at a path in the definition, and create any missing objects on the way.
 
-    A removed top-level field is set to None instead, so that the caller sees the removal. `key` is the path as the user
-    typed it, for messages.
+    If `value` is None, the item at that path is removed. But a top-level field is set to None instead, so that the
+    caller can see the removal. `key` is the path as the user typed it, for messages.
     """
     parent: Any = definition
     for depth, part in enumerate(path[:-1]):

@@ -1,8 +1,11 @@
 """Decodes and parses the bytes of a file that defines apps or jobs, and checks it for invisible characters.
 
-Text that was pasted from a web page or a chat often contains no-break or zero-width spaces. They can turn a key into a
-different one, or cause a syntax error that nobody can see. This module reports the position of the character itself. To
-tell whether such a character matters, it compares the text with `as_it_looks(text)`, the text as a person sees it.
+Text that was pasted from a web page or a chat often contains no-break or zero-width spaces. Such a character can
+silently change a key, or cause a syntax error that nobody can see. So this module reports the character and its
+position.
+
+`as_it_looks(text)` returns the text as a person sees it, with those characters removed or replaced by ordinary spaces.
+This module parses both versions of the text to tell whether an invisible character matters.
 """
 
 from __future__ import annotations
@@ -30,15 +33,16 @@ class DefinitionText(NamedTuple):
 def parse_file_content(data: bytes, name: str) -> DefinitionText:
     """Parse the bytes of a file, and return its documents with warnings. `name` is the file's name in messages.
 
-    An invisible character is an error if it changes how the file is parsed. Within a string value it may be intended,
-    so there it only causes a warning. Raises UsageError with the position of an error.
+    An invisible character is an error if it changes how the file is parsed. Inside a string value, such a character may
+    be intended, and causes only a warning. Raises UsageError with the position of an error.
     """
     text = _decode_text(data, name)
     invisible = list(islice(find_invisible_characters(_LINE_END.split(text)), _MAX_WARNINGS))
     if not invisible:
         return DefinitionText(parse_documents(text, name), tuple(warn_about_repeated_keys(text, name)))
 
-    # The first character gives the error its position. The others are listed below it.
+    # Prepare one error for all invisible characters. It has the position of the first character, and lists the others
+    # below.
     problems = [(f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible]
     where, problem = problems[0]
     other_problems = [f"{position}: {message}" for position, message in problems[1:]]
@@ -58,7 +62,7 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
 
 
 def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
-    """Return whether the parsed documents have other keys, types or words than a person would see in the text."""
+    """Return whether the invisible characters have changed any keys, types or words in the `parsed` documents."""
     try:
         return _normalize_appearance(parsed) != _normalize_appearance(parse_documents(as_it_looks(text), name))
     except UsageError:
@@ -70,8 +74,8 @@ def _decode_text(data: bytes, name: str) -> str:
     try:
         text = decode_text(data)
     except UnicodeDecodeError as error:
-        # Find the line and column of the first byte that cannot be decoded. It becomes U+FFFD, the replacement
-        # character.
+        # To find the line and column of the first bad byte, decode again with such bytes replaced by U+FFFD, and cut
+        # the text there.
         lines = _LINE_END.split(decode_text(data, "replace").partition("\ufffd")[0])
         where = f"{name}:{len(lines)}:{len(lines[-1]) + 1}"
         raise UsageError("cannot be read: it is not UTF-8 text", where=where, fix="save it as UTF-8") from error
@@ -83,7 +87,7 @@ def _decode_text(data: bytes, name: str) -> str:
 
 
 def _normalize_appearance(value: object) -> object:
-    """Return a form of a document in which invisible characters within string values make no difference.
+    """Return a form of a document for comparisons that ignore invisible characters inside string values.
 
     Strings become lists of words. Other values become their `repr`, so that 1, 1.0 and True differ.
     """

@@ -1,9 +1,11 @@
 """Reads definitions of Marathon's apps, pods and groups from JSON or YAML, in files or on standard input.
 
-A file may contain one object, a list of them, or several YAML documents. An object with `containers` is a pod, and one
-with `apps`, `pods` or `groups` is a group. The output of `app list` and `app show` is accepted too, and so are exports
-of `/v2/apps`, `/v2/pods`, `/v2/pods/::status` and `/v2/groups`: the definitions are extracted from them. The read-only
-fields that Marathon adds to an export, such as `tasks` (`ADDED_FIELDS`), are removed.
+A file may contain one object, a list of objects, or several YAML documents. An object with `containers` is a pod. An
+object with `apps`, `pods` or `groups` is a group. Anything else is an app.
+
+A file may also be an *export*: the output of `app list` or `app show`, or a response of `/v2/apps`, `/v2/pods`,
+`/v2/pods/::status` or `/v2/groups`. The definitions are then extracted from it. An export has read-only fields such as
+`tasks`, which are listed in `ADDED_FIELDS`. These fields are removed.
 
 `load` returns the definitions as they are nested in the file. `Definition.members` flattens a group into single apps,
 pods and groups.
@@ -62,7 +64,7 @@ class Definition:
 
     @property
     def is_job(self) -> bool:
-        """Whether this is a job, or the output of `job list`. If so, `kind` is meaningless."""
+        """Whether this is a job, or a list of jobs as `job list` prints it. In both cases, `kind` is meaningless."""
         if "id" not in self.body and isinstance(self.body.get("jobs"), list):
             return True
         has_app_or_pod_fields = bool(self.body.keys() & {"cmd", "args", "container", "containers"})
@@ -70,16 +72,16 @@ class Definition:
 
     @property
     def members(self) -> list[Definition]:
-        """This definition and everything in it as a flat list, parents first, each with an absolute id.
+        """This definition and everything in it as a flat list. Parents come first, and every id is absolute.
 
-        A group in the list has no contents, because its apps, pods and subgroups are items of their own. It keeps an
-        empty field `groups`, which identifies it as a group.
+        A group in the list has no contents, because its apps, pods and subgroups are separate items of the list. The
+        group keeps an empty field `groups`, so that `kind` still recognizes it.
         """
         return [replace(self, body=body) for body in _flatten_members(self.body, self.kind, ROOT)]
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
-        """The pairs of absolute id and JSON of this app, or of all apps in this group. Empty for a pod."""
+        """The absolute id and the JSON of each app in this definition. A pod has none, and an app has only itself."""
         if self.is_group:
             return list_group_apps(self.body)
         return [] if self.is_pod else [(self.id, self.body)]
@@ -117,7 +119,8 @@ def read(source: str) -> list[Definition]:
                 raise UsageError(
                     "contains something that is not a definition", where=name, fix="each must be an object"
                 )
-            refuse_foreign(body, name)  # a Kubernetes manifest or a Compose file
+            # Raise a helpful error if this is a Kubernetes manifest or a Compose file.
+            refuse_foreign(body, name)
             bodies.append(_unwrap_pod_status(body))
 
     if not bodies:
@@ -131,7 +134,10 @@ def file_warnings(definitions: Iterable[Definition]) -> tuple[str, ...]:
 
 
 def define_command_app(cmd: str | None, image: str | None) -> Definition:
-    """Return a small app, still without an id, that runs a shell command, an image, or a command in an image."""
+    """Return the definition of a small app that runs a shell command, an image, or a command in an image.
+
+    The definition has no id yet.
+    """
     body: Json = {"cpus": 0.1, "mem": 64}
     if cmd:
         body["cmd"] = cmd
@@ -143,8 +149,8 @@ def define_command_app(cmd: str | None, image: str | None) -> Definition:
 def assign_id(definition: Definition, id: str | None) -> Definition:
     """Return the definition with an absolute id, and without read-only fields at any depth.
 
-    `id` is the value of the option --id; if it is None, the definition keeps its own. Raises UsageError if neither
-    gives an id. Only a group may have the id `/`.
+    `id` is the value of the option --id, and overrides the id in the definition. Raises UsageError if `id` is None and
+    the definition has no id. Only a group may have the id `/`.
     """
     chosen_id = id if id is not None else definition.body.get("id")
     return _with_id(definition, chosen_id, fix="add one, or use --id")
@@ -166,7 +172,8 @@ def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
 
 def list_group_apps(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     """Return the absolute id and the JSON of each app in a group and its subgroups. `base` is the parent's id."""
-    from mesosctl.shared.marathon_model import make_absolute  # only groups need it, and it takes a moment to load
+    # This is imported here, because the module is slow to load and only groups need it.
+    from mesosctl.shared.marathon_model import make_absolute
 
     base = make_absolute(str(group.get("id") or ""), base)
     direct_apps = [(make_absolute(str(app.get("id") or ""), base), app) for app in _filter_objects(group.get("apps"))]
@@ -194,7 +201,7 @@ def _flatten_members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
 
 
 def expand_folders(sources: Sequence[str]) -> Iterator[str]:
-    """Yield the sources, with each folder replaced by the JSON and YAML files below it, except hidden ones.
+    """Yield the sources, with each folder replaced by the JSON and YAML files below it. Hidden files are skipped.
 
     Raises UsageError for a folder without such files.
     """
@@ -212,9 +219,10 @@ def expand_folders(sources: Sequence[str]) -> Iterator[str]:
 
 
 def _strip_added_fields(body: Json, kind: Kind) -> Json:
-    """Return a definition without the fields that Marathon adds when it shows one, at any depth. The id stays.
+    """Return a definition without the read-only fields of an export, at any depth. The id is kept.
 
-    Those fields must not be sent back. Marathon would take a `version`, for example, as a request to roll back to it.
+    Those fields must not be sent back to Marathon. For example, Marathon would take a `version` as a request to roll
+    back to that version.
     """
     writable = {
         name: value for name, value in _unwrap_pod_status(body).items() if name not in ADDED_FIELDS or name == "id"
@@ -229,16 +237,13 @@ def _strip_added_fields(body: Json, kind: Kind) -> Json:
 
 
 def _unwrap_pod_status(body: Json) -> Json:
-    """Return the definition within a pod's status. Anything else is returned as it is."""
+    """If `body` is the status of a pod, return the definition in its field `spec`. Otherwise return `body`."""
     spec = body.get("spec")
     return spec if isinstance(spec, dict) and "containers" in spec else body
 
 
 def _extract_exported_definitions(document: object) -> list[Json]:
-    """Return the definitions in a document that `app list`, `app show` or Marathon itself printed.
-
-    The list is empty for any other document.
-    """
+    """Return the definitions in an export, or [] if the document is not an export."""
     if not isinstance(document, dict) or "id" in document:
         return []
 
@@ -246,7 +251,8 @@ def _extract_exported_definitions(document: object) -> list[Json]:
     pod_statuses = _filter_objects(document.get("pods")) or _filter_objects([document.get("pod")])
     pods = [_unwrap_pod_status(pod) for pod in pod_statuses]
     if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
-        # This is not an export, but a group whose id is given with --id.
+        # In an export, every app and pod has an id and a version. So this document is a group whose id will be given
+        # with --id.
         return []
     return [*(_strip_added_fields(app, "app") for app in apps), *(_strip_added_fields(pod, "pod") for pod in pods)]
 

@@ -1,7 +1,7 @@
 """Builds the definitions of jobs, from files or from a command or an image on the command line.
 
-A job is a task that Marathon runs to completion, on demand or on a schedule. Its id has dots where an app's has
-slashes. The files are read by `files.read`; this module picks out the jobs and normalizes them.
+A job is a task that Marathon runs to completion, on demand or on a schedule. Job ids use dots, as in `shop.dump`,
+whereas app ids use slashes. `files.read` reads the files, and this module picks out the jobs and normalizes them.
 """
 
 from __future__ import annotations
@@ -24,10 +24,7 @@ def job_id(text: str) -> str:
 
 
 def split_jobs(definitions: Iterable[Definition]) -> tuple[list[Definition], list[Definition]]:
-    """Split the result of `files.read` into two lists: the apps, pods and groups, and the jobs.
-
-    The jobs are normalized by `as_jobs`.
-    """
+    """Return two lists: the apps, pods and groups among the definitions, and the jobs as `as_jobs` returns them."""
     definitions = list(definitions)
     others = [definition for definition in definitions if not definition.is_job]
     return others, as_jobs(definition for definition in definitions if definition.is_job)
@@ -51,8 +48,9 @@ def as_jobs(definitions: Iterable[Definition]) -> list[Definition]:
 def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
     """Return the definition of a job that runs once, with a random id. Marathon removes it some time afterwards.
 
-    `group` is None unless the user's account is of the kind `deploy`, which is confined to that Marathon group. The
-    containers of such a user may not use the host's network, so they get bridge networking.
+    Some user accounts may deploy only to one Marathon group. For such a user, `group` is that group, and otherwise it
+    is None. The job is then created in that group. Its container gets bridge networking, because such a user may not
+    use the host's network.
     """
     run: Json = {"cpus": cpus, "mem": mem, "disk": 0}
     if cmd:
@@ -63,7 +61,10 @@ def define_one_off_job(*, cmd: str | None, image: str | None, cpus: float, mem: 
 
 
 def _extract_jobs(definition: Definition) -> Iterator[Definition]:
-    """Yield the normalized job of a definition, or each job if it is the output of `job list`."""
+    """Yield the job in a definition, with a dotted id and without read-only fields.
+
+    If the definition is the output of `job list`, yield each job in it.
+    """
     listed = definition.body.get("jobs")
     bodies = listed if isinstance(listed, list) else [definition.body]
     for body in bodies:

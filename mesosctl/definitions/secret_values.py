@@ -1,7 +1,8 @@
 """Reads and checks the name and the value that a user gives to `mesosctl secret set`.
 
-A secret is a value that Marathon stores for apps. Users cannot read it back, so whatever an editor or a shell has
-added, such as a line ending or a byte-order mark, must be noticed now. No message quotes any part of the value.
+A secret is a value that Marathon stores for apps. An editor or a shell may have added something to the value, such as a
+line ending or a byte-order mark. Users cannot read a stored secret back to find such a mistake, so this module must
+notice it. No message quotes any part of the value.
 """
 
 from __future__ import annotations
@@ -15,8 +16,9 @@ from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret
 from mesosctl.support.text import as_it_looks, decode_text, detect_utf16, find_invisible_characters
 
 _MAX_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
-"""The size of the largest input that can be a valid secret: the longest value as a line of UTF-16, with a byte-order
-mark.
+"""The size of the largest input that can be a valid secret.
+
+That input is the longest allowed value in UTF-16, with a byte-order mark and a Windows line ending.
 """
 _STORED_AS_IS = "It is stored as it is; --raw silences this warning"
 
@@ -31,7 +33,7 @@ class GivenValue(NamedTuple):
 def validate_secret_name(name: str) -> str:
     """Return a secret's name in its normal form. Raises UsageError if the name is invalid.
 
-    The error does not repeat the name, because the user might have typed NAME=VALUE.
+    The error does not repeat the name. The user might have typed NAME=VALUE, and the error would then reveal the value.
     """
     if invisible := next(find_invisible_characters([name], has_comments=False), None):
         raise UsageError(f"the name of the secret has {invisible.description}", fix="type the name again")
@@ -43,13 +45,15 @@ def validate_secret_name(name: str) -> str:
 def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
     """Read a secret's value from a stream.
 
-    A single line of text is converted to UTF-8, without a byte-order mark and a line ending. Anything else is taken to
-    be a file for a program that we do not know, and is kept byte for byte. With `raw`, every value is kept as it is.
+    A single line of text is converted to UTF-8, and loses its byte-order mark and its line ending. Any other input is
+    assumed to be a file whose exact content matters, and is kept byte for byte. With `raw`, every value is kept as it
+    is.
 
     Raises UsageError if the value is too large, or if it is empty and `raw` is not set.
     """
     data = source.read(_MAX_INPUT_BYTES + 1)
-    is_too_large = len(data) > _MAX_INPUT_BYTES  # it is refused below
+    # Input that is too large was read only in part. It is not normalized, and is refused below.
+    is_too_large = len(data) > _MAX_INPUT_BYTES
     value = GivenValue(data) if raw or is_too_large else _normalize_value(data)
 
     if len(value.data) > MAX_SECRET_BYTES:
@@ -63,7 +67,7 @@ def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
 def _normalize_value(data: bytes) -> GivenValue:
     """Return a single line of text as clean UTF-8, and anything else unchanged.
 
-    For text, the result has warnings about what the user probably did not intend. For binary data it has none.
+    If the data are text, the result has warnings about anything that the user probably did not intend.
     """
     try:
         text = decode_text(data)
@@ -72,8 +76,8 @@ def _normalize_value(data: bytes) -> GivenValue:
 
     line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
     if detect_utf16(data) and not (text.isascii() or text.endswith("\n")):
-        # This is probably a binary key that happens to begin like a byte-order mark. That it could be decoded proves
-        # little, because most pairs of bytes are letters in UTF-16.
+        # This is probably a binary key that happens to begin like a UTF-16 byte-order mark. Such a key is often decoded
+        # without an error, because most pairs of bytes are valid letters in UTF-16.
         return GivenValue(data)
 
     if _is_printable(line):
@@ -87,6 +91,7 @@ def _normalize_value(data: bytes) -> GivenValue:
 
 def _is_printable(line: str) -> bool:
     """Check whether a line has only printable characters, tabs, and invisible characters such as a no-break space."""
+    # `as_it_looks` removes the invisible characters, or replaces them with ordinary spaces.
     return as_it_looks(line).replace("\t", " ").isprintable()
 
 
