@@ -301,9 +301,9 @@ class TaskSession:
         self._server.abort()
         self._server.close()
 
-    def _kill(self, number: int) -> None:
+    def _kill(self, signal_number: int) -> None:
         with suppress(MesosctlError):
-            self._agent.call("KILL_NESTED_CONTAINER", container_id=self._id, signal=int(number))
+            self._agent.call("KILL_NESTED_CONTAINER", container_id=self._id, signal=int(signal_number))
 
 
 def _make_call(kind: str, **fields: object) -> Json:

@@ -181,9 +181,9 @@ class Trash:
         `apps` has the JSON that Marathon reports for each app or pod. Normally all agents are asked. But if there are
         only apps without volumes, it is enough to ask the hosts of their tasks.
         """
-        asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
+        needs_all_agents = any(has_volumes(app) or is_pod(app) for app in apps)
         task_hosts = {task.get("host") for app in apps for task in app.get("tasks") or ()}
-        hosts = [host for host in self._cluster.hosts if asks_all or not task_hosts.isdisjoint(host.aliases)]
+        hosts = [host for host in self._cluster.hosts if needs_all_agents or not task_hosts.isdisjoint(host.aliases)]
         ids = {app["id"] for app in apps}
         return self._fetch_live_holdings(lambda app: app in ids, hosts)
 
@@ -237,8 +237,10 @@ class Trash:
         and only those agents are asked to measure.
         """
         holdings = {agent.host: agent.select_apps(is_selected) for agent in self.holdings(hosts)}
-        holders = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
-        holdings |= {agent.host: agent.select_apps(is_selected) for agent in self.holdings(holders, measure=True)}
+        hosts_with_volumes = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
+        holdings |= {
+            agent.host: agent.select_apps(is_selected) for agent in self.holdings(hosts_with_volumes, measure=True)
+        }
         return [replace(agent, trash=()) for agent in holdings.values()]
 
     def _fetch_details(self, report: AgentReport, measure: bool) -> Holdings:
@@ -296,19 +298,19 @@ def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
     tasks = state.get("get_tasks", {})
     executors = state.get("get_executors", {}).get("executors", ())
     # Both tasks and executors can have volumes among their resources.
-    users = [
+    tasks_and_executors = [
         *(task for kind in ("pending_tasks", "queued_tasks", "launched_tasks") for task in tasks.get(kind, ())),
         *(executor["executor_info"] for executor in executors),
     ]
 
-    holders: dict[str, set[str]] = {}
-    for user in users:
+    executors_by_volume: dict[str, set[str]] = {}
+    for item in tasks_and_executors:
         # If a task does not name an executor, Mesos runs it in an executor that has the task's id.
-        executor = (user.get("executor_id") or user["task_id"])["value"]
-        for resource in user.get("resources", ()):
+        executor = (item.get("executor_id") or item["task_id"])["value"]
+        for resource in item.get("resources", ()):
             if persistence := resource.get("disk", {}).get("persistence"):
-                holders.setdefault(persistence["id"], set()).add(executor)
-    return {id: tuple(sorted(names)) for id, names in holders.items()}
+                executors_by_volume.setdefault(persistence["id"], set()).add(executor)
+    return {id: tuple(sorted(names)) for id, names in executors_by_volume.items()}
 
 
 def _parse_stored_volume(host: str, document: Json) -> StoredVolume:
