@@ -1,12 +1,13 @@
-"""Keeps Docker's bridge from taking a network that contains addresses which the host has to reach.
+"""Keeps Docker's bridge from choosing a network that overlaps addresses of other machines.
 
-The bridge gets a route for its whole network, and that route "hides" all other machines with an address in it. Docker
-avoids only networks for which the host has a route (newer versions avoid only directly connected ones). By default, it
-therefore cuts the host off from anything in 172.17.0.0/16 that lies behind a gateway.
+The bridge gets a route for its whole network. That route "hides" every other machine with an address in the network,
+because the host can no longer reach it. Docker avoids only networks for which the host has a route, and newer versions
+avoid only directly connected networks. So by default, Docker cuts the host off from anything in 172.17.0.0/16 that lies
+behind a gateway.
 
-Before the engine starts, this module predicts Docker's choice from the `Facts`, which the host has reported about
-itself. If that choice would hide another host of the cluster, a proxy or a name server, the module chooses a different
-network and sets it as `bip` (bridge IP) in daemon.json.
+Before the engine starts, this module predicts Docker's choice from the `Facts` that the host has reported about itself.
+That choice may hide another host of the cluster, a proxy or a name server. If so, the module chooses a different
+network, and sets it as `bip` (bridge IP) in daemon.json.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ POOLS = (
     *(IPv4Network(f"172.{number}.0.0/16") for number in range(17, 32)),
     *IPv4Network("192.168.0.0/16").subnets(new_prefix=20),
 )
-"""The networks that Docker tries, in its order."""
+"""The networks that Docker tries for its bridge, in the order in which it tries them."""
 BRIDGE_DEVICE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
 """Matches the names of the network interfaces that Docker creates for its bridges."""
 BRIDGE_SETTINGS = ("bip", "bridge", "fixed-cidr", "default-address-pools")
@@ -58,7 +59,7 @@ def resources(cluster: Cluster, facts: Facts) -> list[File]:
 def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
     """Return the network that mesosctl should give to the bridge in place of Docker's own choice.
 
-    Returns None if Docker's choice is harmless, or if no network is free. It is also None if mesosctl must not
+    Return None if Docker's choice is harmless, or if no network is free. Also return None if mesosctl must not
     interfere: the engine already runs, the operator has chosen the network, or the settings cannot be read.
     """
     settings = _read_settings(facts)
@@ -69,21 +70,21 @@ def choose_bridge_network(cluster: Cluster, facts: Facts) -> IPv4Network | None:
 
     needed_addresses = _collect_needed_addresses(cluster, facts)
     harmless_pools = [pool for pool in POOLS if not any(address in pool for address in needed_addresses)]
-    # Prefer a network without any route. Otherwise accept one that overlaps only routes through a gateway.
+    # Prefer a network that overlaps no route. Otherwise accept a network that overlaps only routes through a gateway.
     unrouted_pool = _find_free_pool(harmless_pools, _list_host_routes(facts))
     return unrouted_pool or _find_free_pool(harmless_pools, _list_direct_routes(facts))
 
 
 def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
-    """Return each Docker network that hides addresses which the host needs, with the descriptions of those addresses.
+    """Map each harmful Docker network to descriptions of the needed addresses that it hides.
 
-    If the engine is not running, this predicts what happens when it starts and mesosctl does not choose the network.
+    If the engine is not running, predict which network Docker would choose by itself when it starts.
     """
     needed_addresses = _collect_needed_addresses(cluster, facts)
     routes = _list_host_routes(facts)
     hidden_by: dict[IPv4Network, list[str]] = {}
     for network in _find_bridge_networks(facts):
-        # A more specific route takes precedence over that of the bridge, so its addresses stay reachable.
+        # A more specific route takes precedence over the bridge's route, so the addresses in that route stay reachable.
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
         for address, name in needed_addresses.items():
             if address in network and not any(address in subnet for subnet in narrower):
@@ -92,7 +93,7 @@ def find_hidden_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Network, l
 
 
 def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
-    """Return the networks of Docker's bridges. If the engine is not running, return those that it may take."""
+    """Return the networks of Docker's bridges. If the engine is not running, return the networks that it may choose."""
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if BRIDGE_DEVICE.fullmatch(route.device)]
 
@@ -108,7 +109,8 @@ def _find_bridge_networks(facts: Facts) -> list[IPv4Network]:
             return []
 
     # A bridge that is left over from an earlier start keeps its network. Otherwise the choice depends on Docker's
-    # version: newer ones avoid only directly connected networks, and older ones avoid all routes.
+    # version, so return both possibilities. Newer versions avoid only directly connected networks, and older versions
+    # avoid all routes.
     left_over = [route.network for route in facts.network.routes if route.device == "docker0"]
     choices = [_find_free_pool(POOLS, routes) for routes in (_list_direct_routes(facts), _list_host_routes(facts))]
     return left_over or list(dict.fromkeys(filter(None, choices)))
@@ -131,7 +133,8 @@ def _list_direct_routes(facts: Facts) -> list[IpRoute]:
 
 def _collect_needed_addresses(cluster: Cluster, facts: Facts) -> dict[IPv4Address, str]:
     """Return the addresses of other machines that a host has to reach, each with a description for messages."""
-    # `peers` are addresses that only the host itself knows it needs, such as those of its name servers.
+    # The host itself reports `peers`, which are needed addresses that the inventory does not have, such as the host's
+    # name servers.
     needed = {address: str(address) for address in facts.network.peers} | dict(_collect_inventory_addresses(cluster))
     for own_address in filter(None, map(parse_ipv4, facts.network.addresses)):
         needed.pop(own_address, None)
@@ -147,9 +150,10 @@ def _collect_inventory_addresses(cluster: Cluster) -> Mapping[IPv4Address, str]:
 
 
 def _read_settings(facts: Facts) -> dict[str, Any] | None:
-    """Return the settings in daemon.json. The facts have that file's text only while the engine is not running.
+    """Return the settings in daemon.json, or None if they cannot be relied on.
 
-    Returns None if the file is not valid, or if the engine's command line may configure the bridge.
+    That is the case if the file is not valid, or if the engine's command line may configure the bridge. A host reports
+    the file's text here only while its engine is not running.
     """
     try:
         settings = daemon_json.parse(facts.network.daemon_json)

@@ -1,11 +1,11 @@
 """Installs, configures and starts the Docker engine on agents.
 
-`resources` returns the files, packages and services that a host must have, given the `Facts` that it has reported about
-itself; `mesosctl bootstrap` applies them. An engine that is already installed is never replaced.
+`resources` returns the files, packages and services that a host must have, given the `Facts` that the host has reported
+about itself. `mesosctl bootstrap` applies them. An engine that is already installed is never replaced.
 
-The packages come from the distribution (`os`) or from Docker's own repository (`docker`), as the module `repository`
-decides. The engine's "source" is which of these the inventory asks for. Its "origin" is where the installed engine
-really came from, and equals the source on a host that has no engine yet.
+The packages come either from the distribution (`os`) or from Docker's own repository (`docker`). The engine's "source"
+is where the inventory wants the packages to come from. The engine's "origin" is where the installed packages really
+came from. On a host without an engine, the origin is taken to be the source.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ TITLE = "Docker engine"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources for a host's Docker engine.
 
-    On a host that is not an agent, they only remove the live-restore setup that mesosctl may have made earlier.
+    A host that is not an agent gets no engine. Its resources only remove any setup of Docker's `live-restore` that
+    mesosctl made earlier.
     """
     engine_resources = _build_agent_resources(cluster, facts) if host.has(Role.AGENT) else []
     return [*engine_resources, *live_restore.resources(cluster, host, facts)]
@@ -35,8 +36,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the engine's settings, packages and service for an agent.
 
-    If the inventory has `docker.source: none`, mesosctl does not manage the engine, and only the registry mirrors and
-    the certificates of registries are returned.
+    With `docker.source: none` in the inventory, mesosctl does not manage the engine. The result then has only the
+    registry mirrors and the certificates of registries.
     """
     registry_resources = [
         *registries.build_mirror_resources(cluster, facts),
@@ -52,16 +53,18 @@ def _build_agent_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
 
     package_names = list_engine_packages(find_engine_origin(cluster, facts), facts)
     if package_names and facts.package_manager:
-        # Installing the package starts the engine. So it may be installed early, together with other packages, only if
-        # no repository and no settings have to be in place first.
+        # To save time, mesosctl installs packages with `may_go_early` in one batch, ahead of other resources. But
+        # installing this package starts the engine. So that is allowed only if no repository and no settings have to be
+        # in place first.
         may_go_early = find_engine_origin(cluster, facts) == "os" and not desired
         proxy = list_package_manager_variables(cluster)
         desired.append(
             Packages(names=package_names, manager=facts.package_manager, proxy=proxy, may_go_early=may_go_early)
         )
 
-    # The service is not restarted here. When the proxy changes, the component `proxy` restarts it. `ready` is a command
-    # that tests whether the engine responds. It is not needed if the engine has just reported its version in the facts.
+    # The service is never restarted here. Only a changed proxy needs a restart, and `tasks/proxy` takes care of that.
+    # `ready` is a command that tests whether the engine responds. That test is not needed if the engine has just
+    # reported its version in the facts.
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)
     ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
@@ -96,7 +99,9 @@ def list_engine_packages(origin: str, facts: Facts) -> tuple[str, ...]:
 
 
 def list_needed_kernel_packages(cluster: Cluster, facts: Facts) -> tuple[str, ...]:
-    """Return the package of kernel modules that is installed together with an agent's engine, or () if none is."""
+    """Return the kernel package that is installed together with an agent's engine, or () if no such package is
+    needed.
+    """
     return _list_kernel_packages(facts) if find_engine_origin(cluster, facts) == "docker" else ()
 
 
@@ -109,7 +114,8 @@ def _client_is_separate(facts: Facts) -> bool:
 def _list_kernel_packages(facts: Facts) -> tuple[str, ...]:
     """Return the package with extra modules for the running kernel, or () if dockerd does not need it.
 
-    dockerd needs the iptables module addrtype. From RHEL 10 on, that is in a separate package for each kernel version.
+    dockerd needs the iptables module addrtype. From RHEL 10 on, that module is in a separate package, and the package's
+    name includes the kernel's version.
     """
     # For example, `6.12.0-55.el10.aarch64+64k` is the kernel `6.12.0-55.el10` in the variant `64k`.
     kernel, _, variant = facts.kernel.partition(f".{facts.architecture}")

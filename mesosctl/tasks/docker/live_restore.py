@@ -1,12 +1,12 @@
 """Turns Docker's `live-restore` on permanently, so that containers survive any restart of the engine.
 
 A running daemon can reload this setting, so turning it on stops no container. The setting is in daemon.json, which
-belongs to the operator. mesosctl therefore keeps a marker file when it has added the key, and never overrides a value
-that the operator has set. The shell functions in `live_restore.sh` make these decisions on the host, because a new host
-has no engine yet when mesosctl plans its changes.
+belongs to the operator, so mesosctl never overrides a value that the operator has set. When mesosctl adds the setting
+itself, it creates a marker file to remember that. The shell functions in `live_restore.sh` make these decisions on the
+host, because a new host has no engine yet when mesosctl plans its changes.
 
-With live-restore, Docker would not stop its containers when the host shuts down, and they would be killed. A systemd
-drop-in therefore turns the setting off again at shutdown.
+With live-restore, Docker does not stop its containers when the host shuts down, so the containers would be killed
+abruptly. A systemd drop-in therefore turns the setting off again at shutdown.
 
 On hosts without the permanent setting, the module `restart` turns it on just for the duration of a restart.
 
@@ -32,7 +32,7 @@ from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
 MARKER_FILE = f"{STATE_DIR}/docker-live-restore"
-"""The marker file that exists while the live-restore key in daemon.json is one that mesosctl has added."""
+"""This file exists if mesosctl, and not the operator, has added `live-restore` to daemon.json."""
 DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
 SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
@@ -57,8 +57,9 @@ class Shutdown(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the resources that turn live-restore on, or that remove mesosctl's setup if the host should not have it.
 
-    They must be applied after the engine has started. They must also be applied after the command that sets the
-    registry mirrors, because that command expects daemon.json to be unchanged since the facts were gathered.
+    These resources must be applied after the engine has started. They must also come after the command that sets the
+    registry mirrors (see `registries.py`). That command expects daemon.json to be unchanged since the facts were
+    gathered.
     """
     engine = facts.docker_engine
     if not _is_wanted(cluster, host, facts):
@@ -97,7 +98,8 @@ def _is_wanted(cluster: Cluster, host: Host, facts: Facts) -> bool:
     if not (cluster.docker.live_restore and has_docker_tasks and tasks_can_survive_restart):
         return False
 
-    # An engine that mesosctl does not manage gets the setting only if it is running, or keeps it if it has it already.
+    # If mesosctl does not manage the engine, add the setting only while the engine is running. But keep a setting that
+    # mesosctl has already added.
     engine = facts.docker_engine
     is_managed = choose_engine_source(cluster, facts) != "none"
     return is_managed or engine.running or engine.has_own_live_restore
@@ -119,7 +121,7 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
 
 
 def _build_removal_resources(facts: Facts) -> list[Resource]:
-    """Return the resources that remove the setting and the shutdown files, as far as mesosctl has added them."""
+    """Return the resources that remove the setting and the shutdown files, if mesosctl has added them."""
     engine = facts.docker_engine
     desired: list[Resource] = []
     if engine.has_own_live_restore:
@@ -137,8 +139,8 @@ def _build_removal_resources(facts: Facts) -> list[Resource]:
 def _build_daemon_reload(engine: DockerFacts) -> Command:
     """Return the command that runs `systemctl daemon-reload` after the drop-in has been added or removed.
 
-    The drop-in cannot simply mark Docker's service as changed, as other files do with `notify`, because the next run of
-    mesosctl would then restart Docker.
+    Other unit files get this reload by marking their service as changed. That would not do here, because the next run
+    of mesosctl would restart the changed service, Docker.
     """
     is_loaded = _build_drop_in_test(engine)
     return Command(
@@ -151,8 +153,8 @@ def _build_daemon_reload(engine: DockerFacts) -> Command:
 def _build_daemon_reload_for_reset(engine: DockerFacts) -> Command:
     """Return a command that does nothing when applied, and runs `systemctl daemon-reload` when it is reverted.
 
-    `mesosctl reset` reverts resources in reverse order. So this one must be listed before the files, in order to run
-    after they are deleted.
+    `mesosctl reset` reverts resources in reverse order. So this command must be listed before the shutdown files, in
+    order to run after they are deleted.
     """
     return Command(
         name="systemd's copy of the drop-in for shutdowns",

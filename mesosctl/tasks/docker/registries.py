@@ -1,12 +1,12 @@
 """Configures Docker's registry mirrors, and the CA certificates of private registries.
 
-The module `engine` applies both on agents, and neither needs a restart of Docker. The mirrors are listed in
-daemon.json, which belongs to the operator. mesosctl therefore adds and removes only its own mirrors, and records on the
-host which those are. The shell functions in `mirrors.sh` write the file, and make a running daemon reload it.
+These settings are made on agents, and need no restart of Docker. The mirrors are listed in daemon.json, which belongs
+to the operator. mesosctl therefore adds and removes only its own mirrors, and keeps a list of them on the host. The
+shell functions in `mirrors.sh` write daemon.json, and make a running daemon reload it.
 
-`DockerFacts` are what a host has reported about its engine: `config` is the path of daemon.json, `settings` is its
-text, and `own_mirrors` are the recorded mirrors, or None if there is no record. In the inventory, `authorities` are CA
-certificates.
+`DockerFacts` are what a host has reported about its engine. `config` is the path of daemon.json, and `settings` is that
+file's text. `own_mirrors` is mesosctl's list of its mirrors, or None if the host has no such list. In the inventory,
+`authorities` are CA certificates.
 """
 
 from __future__ import annotations
@@ -38,12 +38,15 @@ DOCKER_HUB = "docker.io"
 CA_PATH_TEMPLATE = "/etc/docker/certs.d/{}/mesosctl.crt"
 """The path of a registry's CA certificates, with a placeholder for the registry.
 
-Docker reads every `.crt` file in that folder at each pull, so the operator's own `ca.crt` can stay next to this one.
+Docker reads every `.crt` file in that folder at each pull, so the operator's own `ca.crt` can stay next to mesosctl's
+file.
 """
 
 
 def build_ca_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
-    """Return a file of CA certificates for each registry, and revert the files that are no longer in the inventory."""
+    """Return a file of CA certificates for each registry, and undo the files of registries that have left the
+    inventory.
+    """
     pem_by_path = _collect_ca_certificates(cluster)
     ca_path_pattern = re.compile(CA_PATH_TEMPLATE.format("[^/]+"))
     # `ownership.paths` are the files that mesosctl has written on the host.
@@ -75,8 +78,8 @@ def _collect_ca_certificates(cluster: Cluster) -> dict[str, str]:
 def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
     """Return the registries whose CA this engine ignores when it requests an access token from them.
 
-    Docker 29.0 to 29.4 verify that request with the system's trust store alone. That store has the certificates from
-    the inventory's `proxy.ca`, so a registry whose CA is also given there is not affected.
+    Docker 29.0 to 29.4 verify token requests only with the system's trust store. mesosctl adds the certificates in the
+    inventory's `proxy.ca` to that store. So a registry is not affected if its CA is also listed in `proxy.ca`.
     """
     if not re.match(r"29\.[0-4]\.", engine.version):
         return []
@@ -93,8 +96,8 @@ def find_registries_untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) 
 def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     """Return the command that brings the registry mirrors in daemon.json in line with the inventory.
 
-    Returns nothing if mesosctl has no mirrors to add or remove. It also returns nothing if daemon.json is not valid,
-    which `find_mirror_refusals` reports.
+    Return an empty list if mesosctl has no mirrors to add or remove. Also return an empty list if daemon.json is not
+    valid. `find_mirror_refusals` reports that problem.
     """
     engine, declared = facts.docker_engine, cluster.docker.mirrors
     if (not declared and engine.own_mirrors is None) or _find_settings_error(engine):
@@ -110,7 +113,8 @@ def build_mirror_resources(cluster: Cluster, facts: Facts) -> list[Resource]:
     )
     recorded = engine.own_mirrors or ()
     apply_variables = _build_mirror_variables(text, declared, recorded)
-    # `mesosctl reset` reverts this command after it has removed mesosctl's live-restore setting from daemon.json.
+    # `mesosctl reset` removes mesosctl's live-restore setting from daemon.json before it reverts this command. So the
+    # revert must expect the file without that setting.
     text_at_reset = live_restore.strip_own_setting(engine, text)
     revert_variables = _build_mirror_variables(text_at_reset, declared=(), recorded=recorded)
 
@@ -148,10 +152,10 @@ def _find_settings_error(engine: DockerFacts) -> str:
 
 
 def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
-    """Return a line of shell that sets the input variables of mirrors.sh. The head of that file explains them.
+    """Return a line of shell that sets the input variables of mirrors.sh, which that file's header explains.
 
-    `text` is the current content of daemon.json. `declared` are the mirrors that mesosctl should add, and `recorded`
-    those that it has added earlier. The declared mirrors are listed before the operator's own.
+    `text` is the current content of daemon.json. `declared` has the mirrors that the inventory asks for, and `recorded`
+    has the mirrors that mesosctl has added earlier. In the new file, mesosctl's mirrors come before the operator's own.
     """
     settings = daemon_json.parse(text)
     current_mirrors: list[str] = settings.get(MIRRORS_KEY) or []
@@ -163,8 +167,9 @@ def _build_mirror_variables(text: str, declared: Sequence[str], recorded: Sequen
     def format_json(values: dict[str, object]) -> str:
         return json.dumps(values, indent=2) + "\n" if values else ""
 
-    # A running daemon keeps a setting that has been removed from the file. So it first reloads `to_reload`, which has
-    # the key even if the list is empty. `after` is the file's final content.
+    # If a key is removed from the file, a running daemon keeps the old value on a reload. So the script first has the
+    # daemon reload `to_reload`, which has the key even if the list is empty. Then it writes `after`, the file's final
+    # content.
     to_reload = format_json(settings | {MIRRORS_KEY: all_mirrors})
     if all_mirrors == current_mirrors:
         after = text

@@ -1,13 +1,13 @@
 """Decides where an agent's Docker packages come from, and adds Docker's repository to apt, dnf or yum if needed.
 
-This is the install guide's chapter "Add docker.repo for yum". The original guide used yum.dockerproject.org, which was
-shut down in 2020 and replaced by download.docker.com.
+This implements the chapter "Add docker.repo for yum" of docs/install-guide.md. That chapter goes back to
+yum.dockerproject.org, which was shut down in 2020 and replaced by download.docker.com.
 
 With apt, the host fetches the signing key itself, using apt's downloader and thus apt's proxy. If the host already has
-a source for the same repository, mesosctl uses that source, because apt refuses two such sources with different keys.
-The file formats are described in sources.list(5) and dnf.conf(5).
+an apt source for the same repository, mesosctl uses that source, because apt refuses two such sources with different
+keys. The file formats are described in sources.list(5) and dnf.conf(5).
 
-`Facts` are what a host has reported about itself, and a `Resource` is one desired state on it, such as a file.
+`Facts` are what a host has reported about itself, and a `Resource` is one desired state on the host, such as a file.
 """
 
 from __future__ import annotations
@@ -70,10 +70,10 @@ def get_distribution_package(facts: Facts) -> str:
 
 
 def find_engine_origin(cluster: Cluster, facts: Facts) -> str:
-    """Return where the host's installed engine came from, or else where a new one will come from.
+    """Return where the host's installed engine came from, or else where a new engine will come from.
 
-    The values are those of `choose_engine_source`, and also `other`: an engine that mesosctl did not install, and that
-    is not the distribution's package either.
+    The result is `os`, `docker` or `none`, as for `choose_engine_source`, or `other`. An `other` engine was not
+    installed by mesosctl, and is not the distribution's package either.
     """
     desired_source = choose_engine_source(cluster, facts)
     engine = facts.docker_engine
@@ -107,9 +107,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
-    """Return the host's own apt sources for Docker's repository and this OS release. mesosctl's source is not
-    included.
-    """
+    """Return the apt sources for Docker's repository and this OS release that the host has, apart from mesosctl's."""
     address_and_release = (_without_scheme(_apt_address(cluster, facts)), facts.os_codename)
     return [
         source
@@ -121,10 +119,10 @@ def find_existing_sources(cluster: Cluster, facts: Facts) -> list[AptSource]:
 def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
     """Return the address of Docker's repository for a host, and the URL of its signing key.
 
-    For apt, the address is followed by the suite and the component. For rpms, the address contains the major release,
-    by which Docker's repository is organised. The variable `$releasever` would not work in its place if the host is
-    pinned to a minor release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7, where it is
-    `7Server`.
+    For apt, the address is followed by the suite and the component. For rpms, the address contains the OS's major
+    release, because Docker's repository has a folder for each. yum's variable `$releasever` cannot be used for that. It
+    is `7Server` on RHEL 7, and includes the minor release if the host is pinned to one (`subscription-manager release
+    --set`, /etc/dnf/vars).
     """
     docker = cluster.docker
     if facts.package_manager == "apt":
@@ -139,7 +137,8 @@ def locate_repository_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]
 def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     """Return the folder below `linux/` in Docker's repository that has the host's rpms.
 
-    Rebuilds of RHEL use `centos`. For release 8 that folder ends with Docker 26.1.3, whereas `rhel` is maintained.
+    Rebuilds of RHEL, such as Rocky Linux, normally use `centos`. But for release 8, that folder ends with Docker
+    26.1.3. So a new installation on release 8 uses `rhel`, which is still maintained.
     """
     if facts.os_id == "fedora":
         return "fedora"
@@ -150,13 +149,14 @@ def _choose_rpm_folder(cluster: Cluster, facts: Facts) -> str:
     if _major_release(facts) != "8":
         return "centos"
 
-    # An engine from centos/8 stays with that folder. Otherwise the next `dnf upgrade` would restart it in a much newer
-    # version.
+    # An engine that was installed from centos/8 stays with that folder. Otherwise the next `dnf upgrade` would install
+    # a much newer version, and restart the engine.
     engine = facts.docker_engine
     if engine.path and engine.uses_centos_8_folder:
         return "centos"
 
-    # The operator's mirror of the repository may have copied only `centos`, the folder that was used so far.
+    # Earlier releases of mesosctl always used `centos` here. So the operator's mirror of the repository may have only
+    # that folder.
     is_mirror = cluster.docker.repository.rstrip("/") != DockerSettings().repository
     return "centos" if is_mirror else "rhel"
 
@@ -214,7 +214,7 @@ def _build_yum_repo_file(cluster: Cluster, facts: Facts) -> File:
 def _bypasses_proxy(cluster: Cluster) -> bool:
     """Return whether the inventory exempts Docker's repository from the proxy that dnf and yum are set up to use.
 
-    Their proxy setting has no list of exceptions, so the repository's own file must turn the proxy off.
+    dnf and yum have no list of hosts that bypass the proxy, so the repository's own file must turn the proxy off.
     """
     proxy = cluster.proxy
     if not (proxy.https or proxy.http) or not proxy.tools.packages:

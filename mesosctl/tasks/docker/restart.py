@@ -1,21 +1,25 @@
 """Restarts a running Docker engine without stopping its containers.
 
-A restart is needed for settings that Docker reads only at its start, such as its proxy. Containers survive it if
-`live-restore` is on, a setting in daemon.json that a running daemon can reload (docs.docker.com, "Live restore"). That
-file belongs to the operator, so this module turns the setting on only for the restart. (The module `live_restore` can
-turn it on permanently.) The Docker tasks of an Apache Mesos agent fail in spite of live-restore, so they are replaced.
+A restart is needed for settings that Docker reads only at its start, such as its proxy. Containers survive the restart
+if the setting `live-restore` is on in daemon.json, and a running daemon can reload that setting (docs.docker.com, "Live
+restore"). daemon.json belongs to the operator, so this module turns the setting on only for the restart. (The module
+`live_restore` can turn it on permanently.)
+
+On an agent of Apache Mesos, Docker tasks fail at a restart even with live-restore. There, this module stops the tasks'
+old containers after the restart, so that new tasks can replace them.
 
 The module returns "resources", which are steps that run on the host. An `AroundRestart` runs its `apply` if its `check`
-fails. An `Obstacle` whose `check` fails prevents the restart. Their shell code uses these names, most of them from
+fails. An `Obstacle` prevents the restart if its `check` fails. Their shell code uses these names, most of them from
 `restart.sh` and `tasks_restart.sh`:
 
-    due          tests whether a restart is pending
-    answers      tests whether the daemon responds
-    prepared     tests whether this run has already called `keep_containers`, which turns live-restore on
-    settle       waits for the containers after the restart, and restores daemon.json
-    $R           a folder that exists from `keep_containers` until `settle`
-    $T           a folder that exists from `hold_tasks` until `release_tasks`
-    $w           1 if the host may be changed, and 0 in a dry run
+    due               tests whether a restart is pending
+    answers           tests whether the daemon responds
+    keep_containers   records which containers run, and turns live-restore on
+    prepared          tests whether this run has already called `keep_containers`
+    settle            waits for the containers after the restart, and restores daemon.json
+    $R                a folder that exists from `keep_containers` until `settle`
+    $T                a folder that exists from `hold_tasks` until `release_tasks`
+    $w                1 if the host may be changed, and 0 in a dry run
 """
 
 from __future__ import annotations
@@ -33,10 +37,9 @@ TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
 
 def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
-    """Return the resources that restart Docker if a restart is pending, with the steps before and after it.
+    """Return the resources that restart Docker if a restart is pending, with the steps before and after the restart.
 
-    `fails_tasks` says that the agent's Docker tasks do not survive the restart, and have to be replaced. See
-    `containers.has_tasks_that_fail_on_restart`.
+    `tasks_fail_on_restart` says that the agent's Docker tasks do not survive the restart, and have to be replaced.
     """
     engine = facts.docker_engine
     client = engine.client or "docker"
@@ -62,8 +65,8 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
         else [service]
     )
 
-    # A stopped engine has no containers to protect. But if an earlier run restarted it and did not see it come up, that
-    # run's clean-up is still due.
+    # A stopped engine has no containers to protect. But an earlier run of mesosctl may have begun a restart and ended
+    # before the engine came up (`restarting`). The steps after the restart must then still run.
     if not engine.running:
         return [*restart_steps, wait_for_containers] if engine.restarting else [service]
 
@@ -79,10 +82,10 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
 def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -> list[Resource]:
     """Return the restart of Docker, between the two steps that replace the agent's Docker tasks.
 
-    The first step stops the agent, if mesosctl manages its service. The second stops the tasks' old containers, and
-    starts the agent again.
+    The first step, `hold_tasks`, stops the agent if mesosctl manages its service. The second step, `release_tasks`,
+    stops the tasks' old containers and starts the agent again.
     """
-    # A "stranger" is a service that runs on the host, but was not started by mesosctl.
+    # `strangers` lists the services that run on the host, but were not started by mesosctl.
     is_ours = AGENT_SERVICE in facts.mesos.installed and AGENT_SERVICE not in facts.mesos.strangers
     preamble += (
         f"manager={facts.init} agent={AGENT_SERVICE if is_ours else ''}\n{containers.read_script('tasks_restart.sh')}"
@@ -97,9 +100,10 @@ def _wrap_with_task_replacement(service: Service, facts: Facts, preamble: str) -
 def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[Resource]:
     """Return the resource that runs just before the restart, if such a resource is needed.
 
-    Normally it turns live-restore on. If daemon.json is not valid, it blocks the restart instead. If live-restore
-    cannot be turned on, it only tells the operator which containers will stop. `kept` describes, for the output, the
-    containers that keep running.
+    Normally the resource turns live-restore on. If daemon.json is not valid, the resource blocks the restart instead.
+    If live-restore cannot be turned on, the resource only tells the operator which containers will stop.
+
+    `kept` is the phrase that the output uses for the containers that keep running.
     """
     # `engine.settings` is the text of daemon.json, and `engine.config` is its path.
     if syntax_error := daemon_json.find_syntax_error(engine.settings):
@@ -108,8 +112,8 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
 
     reason = find_live_restore_obstacle(engine)
     if not reason:
-        # There is nothing to do if no restart is due, or if live-restore is on and the containers have been noted. A
-        # dry run does not note them.
+        # There is nothing to do if no restart is due. Nor is there if live-restore is on and this run has recorded the
+        # running containers. A dry run never records them, so it tests only live-restore.
         keep = AroundRestart(
             name=f"live-restore while Docker restarts, so that {kept} keep running",
             check=f'{preamble}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
@@ -120,7 +124,8 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
     if not engine.containers:
         return []
     name = f"containers that will stop when Docker restarts, because {reason}: {', '.join(engine.containers)}"
-    # This check fails only in a dry run with a restart due, so that the plan shows the name as a warning.
+    # The plan of a dry run lists each resource whose check fails. This check fails only in a dry run with a restart
+    # due, so that the plan shows the name as a warning.
     return [AroundRestart(name=name, check=f'{preamble}[ "$w" = 1 ] || ! due', apply=":")]
 
 

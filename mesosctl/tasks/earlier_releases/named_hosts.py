@@ -1,11 +1,12 @@
-"""Decides whether a host that an old release configured by name can keep that configuration.
+"""Decides whether a host that an old release configured by name, and not by IP address, can stay that way.
 
 If the inventory listed a host by name, mesosctl up to 0.5.0 wrote that name into the configuration, and gave the
 services no IP address to listen on. Masters and agents then advertise whatever the machine's own host name resolves to.
 
-Where that works, `tasks/network/addresses.py` leaves the host as it is. Its executors then stay connected to their
-agent, and if its name gets a new address, no run of mesosctl is needed. Where it does not work, the host is configured
-with an IP address like any other.
+Where that works, `tasks/network/addresses.py` leaves the host as it is. This has two advantages. Running executors stay
+connected, whereas they might lose an agent that moves to another address. And if the name later resolves to a new
+address, the host follows without a run of mesosctl. Where the name does not work, the host is configured with an IP
+address like any other host.
 
 `host.entry` is the name under which the inventory lists a host. `Facts` are what the host has reported about itself.
 """
@@ -28,15 +29,18 @@ def works_by_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     if len(cluster.hosts) == 1:
         return True
 
-    # These are the addresses to which the host resolves its name in the inventory, and its own host name.
+    # The host has looked up two names: the name that the inventory uses for it, and its own host name.
     entry_addresses = facts.network.lookups.get(host.entry, ())
     hostname_addresses = facts.network.lookups.get(facts.hostname, ())
 
+    # The other hosts cannot reach a loopback address. A ZooKeeper server listens for its peers on the address that its
+    # entry resolves to.
     has_zookeeper_peers = host.has(Role.ZOOKEEPER) and len(cluster.with_role(Role.ZOOKEEPER)) > 1
     if is_loopback(host.entry) or (has_zookeeper_peers and any(map(is_loopback, entry_addresses))):
         return False
 
-    # If neither name resolves, that proves nothing, because the name server may be down.
+    # A master or agent advertises the address of its host name, so that name must resolve, and not to a loopback
+    # address. But if neither name resolves, that proves nothing, because the name server may be down.
     only_entry_resolves = bool(entry_addresses) and not hostname_addresses
     is_hostname_unusable = any(map(is_loopback, hostname_addresses)) or only_entry_resolves
     return not (is_hostname_unusable and _advertises_its_host_name(cluster, host))
@@ -50,8 +54,8 @@ def agent_listens_on_all(facts: Facts) -> bool:
 
 def collect_configured_peers(facts: Facts) -> set[str]:
     """Return the names and addresses of cluster hosts that appear in this host's configuration."""
-    # `identity.record` is the host's identity file (see `tasks/identity.py`). `identity.followed` has the addresses at
-    # which its agent and Marathon look for the leading master.
+    # `identity.record` is the file in which the host stores its cluster's servers (see `tasks/identity.py`).
+    # `identity.followed` has the addresses at which the host's agent and Marathon look for the leading master.
     servers = facts.identity.record.servers if facts.identity.record else ()
     ensemble = (peer.address for peer in facts.zookeeper.peers.values())
     return {*servers, *ensemble, *facts.identity.agents, *facts.identity.followed, *facts.mesos.masters}
@@ -60,8 +64,9 @@ def collect_configured_peers(facts: Facts) -> set[str]:
 def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     """Return whether mesosctl has configured this host with its name, and never with an IP address.
 
-    Later releases write the host's IP address into its identity file. The earliest releases wrote no such file. So a
-    host without the file counts as configured if it has enabled services.
+    The host's identity file (see `tasks/identity.py`) shows which kind of release has configured it. Current releases
+    write an IP address into that file. Releases up to 0.5.0 wrote only the name. The very first releases wrote no such
+    file, so a host without the file counts as configured by name if it has enabled services.
     """
     recorded_addresses = own_addresses(facts)
     if is_address(host.entry) or any(map(is_address, recorded_addresses)):
@@ -70,6 +75,6 @@ def _is_configured_by_name(host: Host, facts: Facts) -> bool:
 
 
 def _advertises_its_host_name(cluster: Cluster, host: Host) -> bool:
-    """Return whether the host runs a master or an agent for which the inventory sets no address flag."""
+    """Return whether the host runs a master or an agent that gets none of `_ADDRESS_FLAGS` from the inventory."""
     flags_by_role = {Role.MASTER: cluster.mesos.master.flags, Role.AGENT: cluster.agent(host).flags}
     return any(host.has(role) and _ADDRESS_FLAGS.isdisjoint(flags) for role, flags in flags_by_role.items())

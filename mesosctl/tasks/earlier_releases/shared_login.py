@@ -1,11 +1,12 @@
 """Migrates a running cluster from one credential that all agents share to a credential for each agent.
 
-Earlier releases of mesosctl gave every agent the principal `agent`. An agent switches to its own credential only once
-all masters accept that credential. So an agent that is upgraded ahead of the masters, as a canary, keeps the shared
-credential. The masters accept the shared credential for as long as any agent uses it, or would use it again after a
-rollback.
+Earlier releases of mesosctl gave every agent the same principal, `agent`. An agent can switch to its own credential
+only once all masters accept that credential. So an agent that is upgraded ahead of the masters, to try out the new
+release, keeps the shared credential. The masters accept the shared credential for as long as any agent uses it, or
+would use it again after a rollback.
 
-`facts` has what each host has reported about itself, by host name. A host that was not reached is missing.
+`facts` has what each host has reported about itself, by host name. A host that could not be reached is missing from
+`facts`.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from mesosctl.tasks.mesos import logins
 def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
     """Return the cluster with `shared_login` set to say who still needs the shared credential.
 
-    `updated` has the names of the hosts that the current command will update. It restarts masters before agents, so the
-    agents can rely on the updated masters. If no host uses or accepts the shared credential, the cluster is returned
-    unchanged.
+    `updated` has the names of the hosts that the current command will update. The command restarts masters before
+    agents, so the masters in `updated` will accept the new credentials in time. If no host uses or accepts the shared
+    credential, the cluster is returned unchanged.
     """
     if not logins.agents_have_own_credentials(cluster):
         return cluster
@@ -38,7 +39,7 @@ def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Col
 
 
 def is_in_use(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
-    """Return whether any agent uses the shared credential. An agent without facts may use it, and so counts too."""
+    """Return whether any agent uses the shared credential. An agent without facts is assumed to use it."""
     return any(
         host.name not in facts or facts[host.name].mesos.logins.uses_shared for host in cluster.with_role(Role.AGENT)
     )
@@ -50,13 +51,14 @@ def refuse_shared_login(cluster: Cluster) -> Cluster:
 
 
 def knows_logins(facts: Facts) -> bool:
-    """Return whether the host's master has the flag `--logins`, without which it knows no agent's own credential."""
+    """Return whether the host's master accepts a credential for each agent, which requires its flag `--logins`."""
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
 
 def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> frozenset[str]:
-    """Return the names of the agents that must use the shared credential, because some master may not accept their
-    own.
+    """Return the names of the agents that must keep the shared credential for now.
+
+    They have to wait because this command skips a master that may not accept per-agent credentials yet.
     """
     skipped_masters = [facts.get(host.name) for host in cluster.with_role(Role.MASTER) if host.name not in updated]
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
@@ -67,7 +69,7 @@ def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: 
     if old_master_remains:
         return frozenset(name for name, state in states.items() if not state.uses_own)
 
-    # A master without facts may be an old one, so no agent gives up the shared credential yet.
+    # A master without facts may still run an old release, so no agent gives up the shared credential yet.
     if None in skipped_masters:
         return frozenset(name for name, state in states.items() if state.uses_shared)
     return frozenset()

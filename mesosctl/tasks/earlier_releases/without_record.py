@@ -1,9 +1,9 @@
-"""Completes the cluster record with what older releases of mesosctl have left on the servers.
+"""Completes the cluster record with changes that older releases of mesosctl have made without recording them.
 
-The cluster record is what the servers (the hosts of ZooKeeper, the masters and Marathon) remember about their cluster,
-such as its members and its revoked certificates. Older releases do not know the record, and they may go on changing the
-cluster until an upgrade is finalized. `tasks/record/` uses this module to infer their changes from the servers'
-configuration, which each server has reported in its `Facts`.
+The servers (the hosts of ZooKeeper, the masters and Marathon) store a record of their cluster, with its member hosts
+and its revoked certificates. Older releases of mesosctl do not know this record. Until the operator finalizes an
+upgrade, such a release may still be used to add or remove hosts. `tasks/record/` uses this module to infer those
+changes from the servers' configuration, which each server has reported in its `Facts`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ AUTHOR = Author(user="an earlier release of mesosctl")
 
 
 def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
-    """Return the record with the revocations that are stored on the masters added to it.
+    """Add the certificate revocations that older releases have stored on the masters, and return the new record.
 
     If a member's certificate is revoked on the masters but not in the record, an older release has removed that member
     from the cluster. The member is then removed from the record too.
@@ -36,7 +36,7 @@ def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
 
     issued = drop_revoked(record.issued, revoked)
     newly_revoked = set(record.issued) - set(issued)
-    # A certificate's holder is a host's name, which has a prefix if the certificate is that of the host's agent.
+    # A certificate's `holder` is a host's name. In the certificate of a host's agent, that name has a prefix.
     agent_prefix = agent_principal("")
     revoked_names = {certificate.holder.removeprefix(agent_prefix) for certificate in newly_revoked}
     removed = [member for member in record.members if member.name in revoked_names]
@@ -50,11 +50,13 @@ def add_server_revocations(record: Record, servers: Iterable[Facts]) -> Record:
 
 
 def add_configured_members(record: Record, servers: Collection[Facts], listed: Collection[str]) -> Record:
-    """Add those hosts to the record that appear only in the servers' configuration files, and return the result.
+    """Add the hosts that appear only in the servers' configuration files, and return the new record.
 
-    `listed` has the names and addresses in the inventory. Those hosts are not added, nor are any that the record knows.
-    A server that was down for a while may still list hosts that left long ago. So an agent or a master counts only if
-    all masters list it, and a ZooKeeper server only if all ZooKeeper servers do.
+    A host is not added if the record already knows it, or if it is in `listed`, which has the names and addresses in
+    the inventory.
+
+    A server that was down for a while may still list hosts that left long ago. So an agent or a master is added only if
+    all masters list it. Likewise, a ZooKeeper server is added only if all ZooKeeper servers list it.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
     # Only a zoo.cfg that mesosctl has written counts. Each gives one mapping from addresses to server ids.
@@ -74,7 +76,8 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
         settings = {"zookeeper_id": zookeeper_ids[0][address]} if address in addresses_by_role[Role.ZOOKEEPER] else {}
         new_members.append(Member(name=address, address=address, roles=roles, settings=settings))
 
-    # A record that has never been stored (revision 0) begins with these members, so they are no change in its history.
+    # A record that has never been stored has the revision 0. It simply begins with these members, so its history gets
+    # no entries for them.
     changes = [_make_change(record, member, after=member.roles) for member in new_members] if record.revision else []
     return replace(
         record, members=sort_by_address((*record.members, *new_members)), changes=(*record.changes, *changes)
@@ -82,9 +85,9 @@ def add_configured_members(record: Record, servers: Collection[Facts], listed: C
 
 
 def read_certified_servers(state: ClusterState) -> set[str]:
-    """Return the addresses of the servers for which this machine's state folder has certificates.
+    """Return the addresses of the servers that have a certificate in this machine's state folder for the cluster.
 
-    Raises MesosctlError if the "vault", the folder's store of certificates and passwords, cannot be read.
+    Raise MesosctlError if the "vault", the folder's store of certificates and passwords, cannot be read.
     """
     stored = vault.read(state)
     if not stored:
@@ -92,7 +95,7 @@ def read_certified_servers(state: ClusterState) -> set[str]:
 
     addresses: set[str] = set()
     for certificate in stored.hosts.values():
-        # Only a server's certificate includes "localhost". The server's address is the name just before that.
+        # mesosctl puts the name "localhost" only into the certificates of servers, directly after the server's address.
         if "localhost" in certificate.names:
             position = certificate.names.index("localhost")
             addresses.add(certificate.names[max(position - 1, 0)])
@@ -101,7 +104,7 @@ def read_certified_servers(state: ClusterState) -> set[str]:
 
 def _read_revocations(server: Facts) -> tuple[Revocation, ...]:
     """Return the revocations that are stored on a server, or () if they are missing or malformed."""
-    # `seeds` is the content of the file in which older releases list the revocations.
+    # `seeds` is the content of a master's seeds.json, where older releases list the revoked certificates.
     with suppress(ValueError, TypeError, LookupError):
         return vault.parse_revocations(json.loads(server.record.seeds)["revoked"])
     return ()
