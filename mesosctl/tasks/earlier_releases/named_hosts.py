@@ -68,10 +68,10 @@ def _is_configured_by_name(host: Host, facts: Facts) -> bool:
     write an IP address into that file. Releases up to 0.5.0 wrote only the name. The very first releases wrote no such
     file, so a host without the file counts as configured by name if it has enabled services.
     """
-    recorded_addresses = own_addresses(facts)
-    if is_address(host.entry) or any(map(is_address, recorded_addresses)):
+    names_and_addresses = own_addresses(facts)
+    if is_address(host.entry) or any(map(is_address, names_and_addresses)):
         return False
-    return host.entry in recorded_addresses if facts.identity.record else bool(facts.enabled)
+    return host.entry in names_and_addresses if facts.identity.record else bool(facts.enabled)
 
 
 def _advertises_its_host_name(cluster: Cluster, host: Host) -> bool:
