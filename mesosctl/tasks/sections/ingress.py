@@ -1,8 +1,9 @@
 """Declares the keys of the inventory's section `ingress`.
 
-The ingress is the HAProxy that routes outside requests to Marathon's apps, by host name or by service port. Each field
-is one key, declared as `setting(default, type, description)`. Operators see the description. A required key has no
-default, and is declared with `inventory_key` instead.
+The ingress is the HAProxy that routes outside requests to Marathon's apps, by host name or by service port.
+
+Each field is one key, declared as `setting(default, type, description)`. The descriptions appear in the reference
+manual for operators. A required key has no default, and is declared with `inventory_key` instead.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def _parse_range(text: str) -> tuple[int, int]:
 
 
 def _check_ports(text: str) -> str:
-    """Return the text of a port or range unchanged. Raise `Wrong`, which is reported to the user, if it is invalid."""
+    """Return the text of a port or range unchanged. For invalid text, raise `Wrong`, which is reported to the user."""
     first, last = _parse_range(text)
     if not 1 <= first <= last <= 65535:
         raise Wrong
@@ -54,7 +55,7 @@ class Acme:
     ca: str | None = setting(
         None, form.AUTHORITIES, "The authority that verifies a private server's HTTPS.", example="acme-ca.pem"
     )
-    """Holds the certificates as PEM, not the path of their file."""
+    """The inventory gives the path of a file, but this field holds that file's certificates as PEM."""
     domains: tuple[str, ...] = setting(
         (),
         ListOf(_DOMAIN, example="shop.example.com"),
@@ -126,6 +127,6 @@ class Ingress:
     def has_https(self, cluster: DeclaredCluster) -> bool:
         """Whether the ingress serves HTTPS, which it does if it has any source of certificates.
 
-        In a secured cluster, the cluster's own CA is such a source.
+        A cluster with `secure: true` has its own CA, which is such a source.
         """
         return bool(cluster.secure or self.certificates or self.acme)

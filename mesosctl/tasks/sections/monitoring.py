@@ -1,8 +1,8 @@
 """Declares the keys of the inventory's section `monitoring`: Prometheus, the node exporter and Alertmanager.
 
-Each field is one key, declared as `setting(default, type, description)`. Operators see the description. A required key
-has no default, and is declared with `inventory_key` instead. A parse function raises `Wrong(message, suggestion)` for
-an invalid value.
+Each field is one key, declared as `setting(default, type, description)`. The descriptions appear in the reference
+manual for operators. A required key has no default, and is declared with `inventory_key` instead. A parse function
+raises `Wrong(message, suggestion)` for an invalid value.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _MAIL_ADDRESS = Text("a mail address such as ops@example.com", r"[A-Za-z0-9._%+=
 
 
 class WebhookKind(CopiedSecretKind):
-    """Reads a webhook's URL, or a reference to one (`env:NAME`, `file:PATH`), as a secret.
+    """Reads a webhook's URL as a secret. The inventory has either the URL, or a reference (`env:NAME`, `file:PATH`).
 
     Error messages never repeat the URL, because it may contain a token.
     """
@@ -40,20 +40,22 @@ class WebhookKind(CopiedSecretKind):
     note = expected
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        """Return the webhook as a `Secret`.
+        """Return the webhook in a YAML node as a `Secret`.
 
         The base class warns about every secret that is written in plain text. A URL gets that warning only if it seems
         to contain a token.
         """
         if isinstance(node, nodes.Scalar) and _URL.fullmatch(node.text) and not _TOKEN.search(node.text):
-            # Hide the line in messages anyway, because `_TOKEN` does not recognise short tokens.
+            # Error messages quote lines of the inventory. Keep this line out of them anyway, because `_TOKEN` does not
+            # recognise short tokens.
             reader.hide(node.mark)
             webhook = Secret(LITERAL, node.text)
         else:
             webhook = super().read(node, path, reader)
 
         if isinstance(webhook, Secret) and webhook.value and not _is_url(webhook.value):
-            # `LITERAL` means that the inventory has the URL itself. `path[-1]` is then the name of its key.
+            # `LITERAL` means that the inventory has the URL itself. The message then uses the last part of the key's
+            # path.
             source = f"`{path[-1]}`" if webhook.reference == LITERAL else f"the value of {webhook.reference}"
             return reader.error(node.mark, f"{source} is not an http or https URL", expected=self.expected)
         return webhook
@@ -77,7 +79,10 @@ def _parse_server(text: str) -> str:
 
 
 def _check_mail(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> None:
-    """Report a user name without a password or the reverse, and a password or CA without TLS."""
+    """Report invalid combinations of keys in the section `mail`.
+
+    A user name and a password must be given together. A password or a CA requires TLS.
+    """
     for present, needed in (("username", "password"), ("password", "username")):
         if present in values and needed not in values:
             reader.complain((*path, present), f"`{present}` needs `{needed}`", involved=((*path, needed),))
@@ -107,7 +112,7 @@ class Mail:
     ca: str | None = setting(
         None, form.AUTHORITIES, "File with the server's authority, if hosts do not trust it.", example="mail-ca.pem"
     )
-    """Holds the certificates as PEM, not the path of their file."""
+    """The inventory gives the path of a file, but this field holds that file's certificates as PEM."""
 
 
 @frozen(kw_only=True)

@@ -1,12 +1,13 @@
-"""Removes SSH keys from the authorized_keys of every account on a host, not only the one that mesosctl logs in to.
+"""Removes SSH keys from the authorized_keys of all accounts on a host, including those of other operators.
 
-Each operator may log in to a personal account, where mesosctl keeps a marked *block* of keys in authorized_keys. A
-revoked key must be removed from all these blocks. This module never adds a key to a block, and never changes lines
-outside of one.
+Each operator may log in to a personal account. In that account's authorized_keys, mesosctl keeps a *block* of keys
+between two marker lines. A revoked key must be removed from all these blocks. This module never adds a key to a block,
+and never changes lines outside the blocks.
 
-It only builds shell commands. The shell functions that do the work are in `accounts.sh`. `each_file FUNCTION` calls a
-function for each authorized_keys file, and `name_file` prints `still in FILE` if that file's block has one of the keys.
-The variants with `local` skip files on network file systems.
+The functions here return `Command` resources. A host runs a resource's `apply` script if its `check` script fails. The
+scripts call shell functions from `accounts.sh`. `each_file FUNCTION` calls a function for each authorized_keys file,
+and `name_file` prints `still in FILE` if that file's block has one of the keys. The functions with `local` in their
+names skip files on network file systems.
 """
 
 from __future__ import annotations
@@ -28,9 +29,10 @@ _NO_LINE = "^#$"
 
 
 def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Command]:
-    """Return the resource that deletes the revoked and replaced keys, or an empty list if there are none.
+    """Return the resource that deletes revoked keys, and keys that were rotated out. The list is empty if there are
+    none.
 
-    `build_program` explains `is_thorough`.
+    With `is_thorough`, the accounts of a directory service such as LDAP are searched too.
     """
     keys = cluster.keys.replaced
     if not _ENCODED_KEY.search(keys):
@@ -42,11 +44,12 @@ def build_revoked_key_removal(cluster: Cluster, *, is_thorough: bool) -> list[Co
 
 
 def build_cluster_key_removal(cluster: Cluster) -> Command:
-    """Return the resource with which `mesosctl reset` deletes all of this cluster's keys from the local accounts.
+    """Return the resource that lets `mesosctl reset` delete this cluster's keys from all accounts on local disks.
 
-    The resource is only reverted, never applied. Its `check` succeeds while some of the keys remain, and its `revert`
-    deletes them. The keys are recognised by the cluster's name in their comment, because a block does not say which
-    cluster it belongs to.
+    `reset` undoes resources: it runs `revert` if `check` succeeds, which here means that some keys remain. This
+    resource is never applied.
+
+    A block does not say which cluster it belongs to, so the keys are recognised by the cluster's name in their comment.
     """
     name = cluster.name.replace(".", "[.]")
     functions = _build_program_for_pattern(f" mesosctl-{name}( |$)", is_thorough=True)
@@ -62,9 +65,9 @@ def build_cluster_key_removal(cluster: Cluster) -> Command:
 def build_program(keys: str, *, is_thorough: bool) -> str:
     """Return the shell functions of `accounts.sh`, set up to look for the public keys in `keys`, one on each line.
 
-    The functions always search the local accounts, and the accounts that appear in the host's log of mesosctl's
-    changes. With `is_thorough` they also search all accounts of a directory service such as LDAP, which is too slow for
-    every `mesosctl plan`.
+    The functions always search the host's own accounts, and the accounts that appear in the host's log of mesosctl's
+    changes. With `is_thorough` they also search all accounts of a directory service such as LDAP. That is too slow to
+    do in every `mesosctl plan`.
     """
     encoded = sorted({key.replace("+", "[+]") for key in _ENCODED_KEY.findall(keys)})
     pattern = f"[[:blank:]]({'|'.join(encoded)})([[:space:]]|$)" if encoded else _NO_LINE

@@ -3,10 +3,13 @@
 Mesos' start scripts log in with the *nodes' key*, which every node accepts for root. The scripts use a configuration
 file of their own. That file and root's ~/.ssh/config do not affect each other.
 
-For a plain `ssh NODE`, a block in the system-wide configuration sets the node's port. The block also sets the nodes'
-key, unless that key is restricted to the start scripts. OpenSSH reads the system-wide file after root's own, so root's
-settings win. It also does not warn if a key in the system-wide file does not exist. The format is described in
-ssh_config(5).
+For a plain `ssh NODE`, mesosctl adds a marked block of lines to the system-wide configuration (see ssh_config(5)). The
+block sets the node's port. It also sets the nodes' key, unless that key is restricted to the start scripts. The
+system-wide file has two advantages: root's own settings take precedence over it, and OpenSSH does not warn if a key
+file listed there is missing.
+
+The functions return *resources*, which describe the desired files. `FileReverted` undoes a file that mesosctl has
+written.
 """
 
 from __future__ import annotations
@@ -32,9 +35,10 @@ _NAMES_WIDTH = 900
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts, *, has_key: bool) -> list[Resource]:
-    """Return the client's configuration for a master, or its removal for any other host.
+    """Return the resources that configure the client on a master, or that remove the configuration from any other host.
 
-    `has_key` says whether the masters have the nodes' private key. Without it they get no configuration either.
+    `has_key` says whether the masters have the nodes' private key. Without that key, the configuration is removed from
+    the masters too.
     """
     reaches_nodes = has_key and host.has(Role.MASTER)
     return [
@@ -52,12 +56,13 @@ def _build_scripts_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool
 
 
 def _build_system_config(cluster: Cluster, facts: Facts, *, reaches_nodes: bool) -> list[Resource]:
-    """Return mesosctl's block for the system-wide configuration, and its removal from the other possible place.
+    """Return the resources for mesosctl's block in the system-wide configuration.
 
-    The block goes into a drop-in file if the host's OpenSSH reads those, and otherwise into the main file.
+    The block belongs in a drop-in file if the host's OpenSSH reads drop-ins, and otherwise in the main file. The other
+    file gets a block with empty content, which removes any block that is there.
     """
-    # A restricted key is left out. sshd would accept it and then refuse the command, so that ssh would never get to ask
-    # for root's password.
+    # Leave out a key that is restricted to the start scripts. sshd would accept that key and then refuse the user's
+    # command, so ssh would never fall back on asking for root's password.
     key = "" if cluster.hardening.restrict_node_key else node_key_path(facts)
     text = _render_system_config(cluster, key) if reaches_nodes else ""
 
@@ -76,8 +81,8 @@ def node_key_path(facts: Facts) -> str:
 def list_peer_names(host: Host) -> list[str]:
     """Return the names and addresses by which the other hosts may refer to a host.
 
-    The host's name is left out if it would lead them to another machine. That happens if the name is a public address
-    or a gateway that only mesosctl uses for SSH.
+    A host may be named after a public address or a gateway that only mesosctl uses for SSH. Such a name is left out,
+    because it could lead the other hosts to a different machine.
     """
     if is_in_dns(host):
         return list(host.aliases)
@@ -87,10 +92,11 @@ def list_peer_names(host: Host) -> list[str]:
 
 
 def _is_named_after_gateway(host: Host) -> bool:
-    """Whether the host's name is really that of another machine, which forwards a port to this host's sshd."""
+    """Whether the host is named after a gateway, meaning another machine that forwards a port to this host's sshd."""
     if host.ssh.address:
         return host.ssh.address.startswith(f"{host.name}:")
-    # The host is named after what one types after `ssh` (its `entry`), but the port differs from that of its own sshd.
+    # `entry` is the address that mesosctl connects to. If mesosctl uses an unusual port that the host's sshd does not
+    # listen on, a gateway at that address must be forwarding the port.
     return host.name == host.entry and host.ssh.port not in (USUAL_PORT, host.sshd_port)
 
 
@@ -106,9 +112,9 @@ def _render_scripts_config(cluster: Cluster) -> str:
 
 @once_per_cluster
 def _render_system_config(cluster: Cluster, key: str) -> str:
-    """Return the text of the system-wide block, with the hosts grouped by SSH port, or "" if none needs settings.
+    """Return the text of the system-wide block, which groups the hosts by SSH port, or "" if no host needs settings.
 
-    `key` is the path of the nodes' key, or "" if a plain `ssh` must not use it.
+    `key` is the path of the nodes' key, or "" if a plain `ssh` must not use that key.
     """
     names_by_port: dict[int, list[str]] = {}
     for host in cluster.hosts:

@@ -1,12 +1,12 @@
-"""Installs the SSH keys with which operators and masters log in to every host ("node") without a prompt.
+"""Installs the SSH keys that let operators and masters log in to every host ("node") without a prompt.
 
 Each operator has a personal key, and a host accepts the keys of all operators. The cluster also has one *nodes' key*,
 which every host accepts for root. Only the masters have its private half, because Mesos' start scripts run there. The
 host keys from the inventory are written to the system's known hosts, so that nothing has to be trusted on first use.
 
-The functions return *resources*, which describe the desired files, and marked blocks of lines within files. `client.py`
-has the masters' client configuration. This follows the chapter "SSH" of docs/install-guide.md. sshd(8) describes the
-formats of authorized_keys and known_hosts.
+The functions return *resources*, which describe the desired files, and marked blocks of lines within files.
+`cluster.keys.replaced` lists the keys that were revoked or rotated out. `client.py` configures the SSH client on the
+masters. sshd(8) describes the formats of authorized_keys and known_hosts.
 """
 
 from __future__ import annotations
@@ -28,7 +28,8 @@ TITLE = "SSH"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    # The other accounts come last, so that a failure there does not prevent installing or replacing keys.
+    # Revoked keys are removed from the other accounts last, so that a failure there does not prevent installing or
+    # replacing keys.
     return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=False)]
 
 
@@ -44,8 +45,8 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
     has_only_revoked_node_key = bool(cluster.keys.node_public) and not _format_node_key_lines(cluster)
     if cluster.keys.leaves_node_key or has_only_revoked_node_key:
-        # This machine does not have the current nodes' key: it could not get the key from any master
-        # (`leaves_node_key`), or has only a revoked one. So the host's copies of the key are left unchanged.
+        # The machine that runs mesosctl lacks the current nodes' key. Either it could not fetch the key from any master
+        # (`leaves_node_key`), or its own copy has been revoked. So leave the key on the host unchanged.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*folders, *operator_access, known_hosts, *client_config]
 
@@ -60,7 +61,7 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
 
 def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return resources that remove revoked keys from the operators' keys in the account that mesosctl logs in to.
+    """Return the resources that only remove revoked operator keys from the account that mesosctl logs in to.
 
     No key is added. The list is empty if the account has no revoked key.
     """
@@ -73,7 +74,10 @@ def build_operator_key_cleanup(cluster: Cluster, host: Host, facts: Facts) -> li
 
 
 def list_revoked_keys(cluster: Cluster) -> str:
-    """Return the keys that mesosctl has revoked or replaced, on this machine or any other, one on each line."""
+    """Return the keys that were revoked or replaced, one on each line.
+
+    The cluster's record, which the servers store, adds the keys that other operators have revoked.
+    """
     recorded = cluster.record.revoked_keys if cluster.record else ()
     return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
 
@@ -90,15 +94,15 @@ def _build_operator_access(cluster: Cluster, facts: Facts, login_user: User) -> 
     """Return the resources that authorize all operators' keys for an account."""
     keys = cluster.keys
 
-    # The host's present keys stay, so that one operator's run does not lock out another. `colleagues` are the keys that
-    # the cluster's servers accept, which a new host should get too.
+    # Keep the keys that the host already has, so that one operator's run does not lock out another operator. Also add
+    # `colleagues`, the operator keys that the cluster's servers accept, so that a new host accepts all operators.
     present = (*facts.ssh.operator_keys.get(login_user.name, ()), *keys.colleagues)
     lines = merge_operator_keys(present, keys.operator_public, keys.replaced)
     return _build_authorized_keys_block(login_user, facts, name="operator", lines=lines)
 
 
 def merge_operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
-    """Return the lines of authorized_keys in `present` and `own`, which is this operator's key.
+    """Return the text of authorized_keys with the lines in `present`, and this operator's key `own`.
 
     Duplicates and the keys in `replaced` are left out.
     """
@@ -118,14 +122,16 @@ def extract_key(line: str) -> str:
 
 
 def _build_authorized_keys_block(user: User, facts: Facts, *, name: str, lines: str) -> list[Resource]:
-    """Return the resources that put `lines` into the block `name` of the file from which sshd reads a user's keys.
+    """Return the resources that put `lines` into the marked block `name` in a user's authorized_keys.
 
-    Keys outside the block are kept. If sshd reads no such file for the user, the resources only print a note.
+    sshd may be configured to read another file than the usual one, and that file is then used. Keys outside the block
+    are kept. If sshd reads no file at all for the user, the resources only print a note.
     """
     usual_path = f"{user.home}/.ssh/authorized_keys"
     path = facts.ssh.authorized_keys.get(user.name, usual_path)
 
-    # Earlier releases wrote to the usual file even if sshd does not read it.
+    # Older releases of mesosctl wrote the block to the usual file even if sshd does not read that file. Remove it
+    # there.
     cleanup = [Block(path=usual_path, name=name, content="")] if path != usual_path else []
 
     if path == "none":
@@ -154,7 +160,7 @@ def _format_node_key_lines(cluster: Cluster) -> str:
 
 def _format_restrictions(cluster: Cluster) -> str:
     """Return the options for authorized_keys that limit a key to the start scripts on the masters."""
-    # sshd compares `from` with the client's IP address, so masters that are addressed by name cannot be listed.
+    # sshd compares `from` with the client's IP address. So the option is left out if any master is addressed by name.
     masters = [host.address for host in cluster.with_role(Role.MASTER)]
     can_list_masters = bool(masters) and all(is_address(master) for master in masters)
     source = f'from="{",".join(masters)}",' if can_list_masters else ""
@@ -175,7 +181,8 @@ def _build_command_filter(cluster: Cluster) -> str:
         f"{daemon} --stop mesos-agent",
     )
 
-    # `environment_file` quotes with double quotes. They are needed because the whole script will be in single quotes.
+    # `environment_file` is used here only because it wraps a value in double quotes. Single quotes are unsuitable,
+    # because the whole script will be in single quotes.
     patterns = "|".join(map(environment_file, allowed))
     return (
         f"case $SSH_ORIGINAL_COMMAND in {patterns}) exec $SSH_ORIGINAL_COMMAND;; esac; "

@@ -1,7 +1,7 @@
 """Installs a Java runtime on the hosts that run ZooKeeper or Apache's Marathon.
 
-ZooKeeper 3.6 to 3.9 need Java 8 or later. The inventory's `java.package` chooses the package. Its value `auto` picks
-the one for the host's operating system, and `none` installs nothing.
+ZooKeeper 3.6 to 3.9 need Java 8 or later. The inventory's `java.package` chooses the package. The value `auto` picks
+the default package for the host's operating system, and `none` installs nothing.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ FEDORA_WITHOUT_JAVA_21 = 45
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the desired state of a host that needs Java: the package is installed.
+    """Return the resource that installs Java, or an empty list if the host gets no Java.
 
-    `may_go_early` lets it join an earlier transaction of the package manager, which saves time.
+    `may_go_early` allows Java to be installed together with the packages of an earlier step, which saves a run of the
+    package manager.
     """
     package = cluster.java.package if cluster.java.package != "auto" else choose_default_package(facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
@@ -37,7 +38,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host runs Java programs. mesosctl's own ("bundled") Marathon is written in Python."""
+    """Whether a host needs Java. Marathon needs none if it is mesosctl's own ("bundled") version, which is in
+    Python.
+    """
     return host.has(Role.ZOOKEEPER) or (host.has(Role.MARATHON) and not runs_bundled(cluster, host, facts))
 
 

@@ -1,7 +1,7 @@
 """Describes ZooKeeper to the rest of mesosctl, and works out the ensemble's health for `status` and `doctor`.
 
 `COMPONENT` lists ZooKeeper's role, service, folders and log. Its probe sends ZooKeeper's command `srvr` to the server
-on each host, parses the replies, and combines them into a verdict on the ensemble.
+on each host, and combines the replies into the health of the whole ensemble.
 
 A server reports a mode, such as leader or follower, only while it is part of a quorum. A server that refuses to open a
 client session counts as missing, whatever mode it reports.
@@ -39,12 +39,12 @@ from mesosctl.tasks.zookeeper.package import HOME
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 
 NO_SESSION = "no-session"
-"""The id of the problem that a server opens no client sessions."""
+"""The id of the problem that is reported for a server which refuses client sessions."""
 
 
 @frozen(kw_only=True)
 class ZooKeeperMember:
-    """The state of a ZooKeeper server, as it reports it."""
+    """The state that a ZooKeeper server reports about itself."""
 
     mode: str
     """`leader`, `follower`, `observer` or `standalone`. It is "" while the server is not part of a quorum."""
@@ -101,7 +101,7 @@ class Ensemble:
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the ensemble's line in the summary of `status`: its leader, followers, and how many may still fail.
 
-        `unasked`, the hosts that did not respond, is not used here.
+        Every component's `describe` gets the hosts that did not respond (`unasked`). ZooKeeper does not need them.
         """
         details = []
         if self.leaders:
@@ -117,11 +117,13 @@ class Ensemble:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return the shell script that reports the local server's reply to `srvr`, and whether it refuses sessions.
+    """Return the shell script that reports the local server's reply to `srvr`, and whether the server refuses sessions.
 
-    The script prints lines of the form `$n KEY VALUE`, as the surrounding script's function `tell` does.
+    The script becomes part of a larger status script, whose output lines have the form `$n KEY VALUE`. That script sets
+    the prefix `$n`, and defines `tell KEY VALUE` to print such a line.
     """
-    # The file in `dirty` exists while the server waits for a restart. It may then not use TLS yet.
+    # mesosctl keeps the file `dirty/zookeeper` while the server needs a restart. Until that restart, the server may not
+    # use TLS although zoo.cfg enables it.
     refuses = service.build_session_refusal_test(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
 _srvr=$({service.build_srvr_command(cluster)} | tr -d '\\r')
@@ -160,7 +162,7 @@ def _find_problems(member: ZooKeeperMember) -> Iterator[Problem]:
 def judge_ensemble(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     """Combine the servers' states into the ensemble's health.
 
-    Returns None if the cluster has no ZooKeeper, or if `hosts` lacks one of its servers.
+    Returns None if the cluster has no ZooKeeper, or if `hosts` lacks the status of any ZooKeeper server.
     """
     statuses = select_role_statuses(cluster, Role.ZOOKEEPER, hosts)
     if not statuses:
@@ -175,8 +177,8 @@ def judge_ensemble(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | 
         verdict = EnsembleVerdict.DEGRADED if election.missing else EnsembleVerdict.HEALTHY
     else:
         unreachable = sum(status.failure is not None for status in statuses.values())
-        # The unreachable servers might have a quorum. But a server that is running would have joined that quorum,
-        # unless it cannot reach them either.
+        # The unreachable servers might form a quorum by themselves. That is unlikely if a reachable server is running
+        # without a mode, because that server would have joined their quorum.
         is_election_failing = any(_is_service_active(statuses[name]) for name in election.missing) and not serving
         may_have_quorum = unreachable > 0 and serving + unreachable >= needed and not is_election_failing
         verdict = EnsembleVerdict.UNKNOWN if may_have_quorum else EnsembleVerdict.NO_QUORUM
@@ -207,7 +209,10 @@ def _get_folders_in_use(facts: Facts) -> Folders:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return what `reset` must also remove: an unpacked release, and `myid` in the declared and current folders."""
+    """Return the resources that `reset` must undo in addition to those of the current configuration.
+
+    These are an unpacked release tarball, and the file `myid` in both the declared and the current folders.
+    """
     folders = dict.fromkeys((*_get_declared_folders(cluster).all, *_get_folders_in_use(facts).all))
     return [Archive(source=Path(), sha256="", path=HOME), *(FileReverted(path=f"{path}/myid") for path in folders)]
 
@@ -218,18 +223,21 @@ COMPONENT = Component(
     title="ZooKeeper",
     stage="zookeeper",
     group="zookeeper",
+    # The steps of `bootstrap` that remove the server from a host which has lost the role.
     removed_by=("zookeeper",),
     folders=lambda cluster, host: _get_declared_folders(cluster),
+    # Patterns for the server's own files in those folders. Nothing else there is ever deleted.
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_get_folders_in_use,
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
     log=service.log_file,
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
-    # What anyone who can connect may do, for a security warning.
+    # What anyone who can connect may do without a password. The text is used in a security warning.
     open_to_all=lambda cluster, host: "" if cluster.zookeeper.credentials else "change any app, and which master leads",
     leftovers=_list_leftovers,
     probe=Probe(
         title="ZooKeeper",
+        # The keys of a server's state and of the ensemble's health in the JSON output of `status`.
         key="member",
         summary_key="ensemble",
         ask=build_status_script,

@@ -1,16 +1,18 @@
 """Configures a ZooKeeper server: its user, folders, zoo.cfg, myid, log rotation and service files.
 
-This is the second half of the chapter "Zookeeper" in docs/install-guide.md. The functions return *resources*, which
-describe the desired files and directories. A server's *place* is its data directories, client port and client address.
-If the inventory changes the place or the user, the server *moves* during its turn in a rolling restart (see
+The functions return *resources*, which describe the desired files and directories. `notify` lists the services to
+restart when a file changes, and `FileReverted` undoes a file that mesosctl has written.
+
+A server's *place* is its data directories, client port and client address. If the inventory changes the place or the
+user, the server must *move*. The move happens later, while the server is stopped during a rolling restart (see
 `place.py`).
 
 The ids in `server.N` and `myid` come from the inventory, never from the order of hosts. Dynamic reconfiguration is off,
 so that ZooKeeper does not rewrite zoo.cfg. For the format and the defaults, see "Configuration Parameters" in the
 ZooKeeper Administrator's Guide 3.8.
 
-A setting of zoo.cfg that has its own key in the inventory is a line of `templates/etc/zookeeper/conf/zoo.cfg.j2`, and
-gets its value in `_render_zoo_cfg`. The other settings come from `DEFAULTS` or from `zookeeper.settings`.
+If a setting of zoo.cfg has its own key in the inventory, it has a line in `templates/etc/zookeeper/conf/zoo.cfg.j2`,
+and gets its value in `_render_zoo_cfg`. The other settings come from `DEFAULTS` or from `zookeeper.settings`.
 """
 
 from __future__ import annotations
@@ -42,11 +44,15 @@ DEFAULTS = {
     # Even a single server runs as an ensemble, because a standalone server could never get more members.
     "standaloneEnabled": "false",
     "reconfigEnabled": "false",
-    # A follower tries five times to reach a new leader, by default every 100 ms. A leader on a busy machine is not
-    # listening yet by then. If the quorum needs that follower, the next election starts only after 20 seconds.
+    # A follower tries five times to reach a new leader, by default every 100 ms. On a busy machine, the leader may not
+    # be listening yet after the last try. If the quorum needs that follower, the next election starts only after 20
+    # seconds. A longer delay avoids this outage.
     "leaderConnectDelayDuringRetryMs": "500",
 }
-"""Settings of zoo.cfg that `zookeeper.settings` can override. Any change restarts the servers of existing clusters."""
+"""Settings of zoo.cfg that `zookeeper.settings` can override.
+
+Changing a default here restarts the servers of all existing clusters.
+"""
 
 
 class ProcessSettings(NamedTuple):
@@ -64,12 +70,12 @@ class ProcessSettings(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return everything that configures a host's server, or what removes it if the host no longer has the role."""
+    """Return the resources that configure a host's server, or that remove the server if the host has lost the role."""
     if not host.has(Role.ZOOKEEPER):
         return [*_build_server_removal(facts), *tls.remove_files(facts)]
 
     zookeeper = cluster.zookeeper
-    # A server that has to move keeps its present place until its turn to restart. None if it stays where it is.
+    # A server that has to move keeps its current place until it is restarted. This is None if no move is needed.
     place_before_move = place.find_place_before_move(cluster, facts)
     unused_tls_files = tls.remove_files(facts) if tls.get_phase(cluster) is TlsPhase.OFF else []
 
@@ -143,12 +149,16 @@ def _build_myid_file(host: Host, server_place: Mapping[str, str]) -> File:
 
 
 def _build_directories(cluster: Cluster, facts: Facts, *, will_move: bool) -> list[Directory]:
-    """Return the server's data and log directories, each with its owner and patterns for ZooKeeper's files in it."""
+    """Return the server's directories for data and for logs.
+
+    Each has an owner, and patterns (`entries`) for the files in it that belong to ZooKeeper.
+    """
     zookeeper = cluster.zookeeper
     data_paths = (zookeeper.data_dir, zookeeper.data_log_dir)
     paths_in_use = (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
 
-    # If the user changes, the running server must keep its access. The move changes the owner while it is stopped.
+    # If the user changes, the running server must keep access to its directories. They keep their owner for now, and
+    # the move changes the owner once the server is stopped.
     running_user = zookeeper.user
     if will_move:
         running_user = place.get_data_owner(facts) or zookeeper.user
@@ -209,7 +219,7 @@ def _build_process_settings(cluster: Cluster, facts: Facts) -> ProcessSettings:
 
 
 def _render_file(path: str, process: ProcessSettings, mode: str = "0644") -> File:
-    """Return the file at `path`, rendered from its template. A change of it restarts the server."""
+    """Return the file at `path`, rendered from its template. A change to the file restarts the server."""
     return File(path=path, content=render(path, process), mode=mode, notify=(SERVICE,))
 
 

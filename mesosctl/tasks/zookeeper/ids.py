@@ -1,12 +1,14 @@
 """Assigns ids to ZooKeeper servers, so that each keeps its id and no id is ever reused.
 
 A server that changes its id forgets its votes, and a new server with an old id could be mistaken for its predecessor.
-So the servers record all ids that were ever assigned (see `mesosctl.tasks.identity`). An id that is no longer in use is
-*retired*.
+So each server stores a record of all ids that were ever assigned (see `mesosctl.tasks.identity`). An id that is no
+longer in use is *retired*.
 
-An inventory may declare each `zookeeper_id` itself. If it only lists hosts by role (`has_lists`), the ids are worked
-out here from what the hosts report (their `facts`). `cluster.origins.learned` holds such values that are not in the
-inventory. `learned.apply_to` gives them to the hosts, and an unused id to each new server.
+An inventory may declare each `zookeeper_id` itself. An inventory that only lists hosts by role (`has_lists`) has no
+ids, so they are worked out here from what the hosts report (`facts`).
+
+`cluster.origins.learned` holds the values that mesosctl has learned from the hosts, including these ids.
+`learned.apply_to` returns a cluster whose hosts have those values, and gives an unused id to each new server.
 """
 
 from __future__ import annotations
@@ -25,11 +27,12 @@ HIGHEST_ID = 255
 """The highest id that a ZooKeeper server can have."""
 
 Claim = tuple[int, str]
-"""A server id, and the address of a host that has it according to a `myid`, a zoo.cfg or a record."""
+"""A server id, and the address of the host that has this id according to a `myid`, a zoo.cfg or a record."""
 
 
 def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with ids in which each existing server keeps its own, and each new one gets an unused id.
+    """Return the cluster with an id for each ZooKeeper server. Existing servers keep theirs, and new ones get unused
+    ids.
 
     Raises RefusedError if no id is left for a new server.
     """
@@ -37,7 +40,7 @@ def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
 
 def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
-    """Return the ids that will be in use, and those that will be retired, once the inventory is applied."""
+    """Return the ids that will be in use and the ids that will be retired, once the inventory is applied."""
     records = [host.identity.record.zookeeper for host in facts.values() if host.identity.record]
     records.append(cluster.origins.learned.zookeeper)
     retired = {number for record in records for number in record.retired}
@@ -59,7 +62,8 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     known = ZooKeeperIds(
         servers=_pick_first_claims(cluster, [*own_claims, *configured, *recorded]), retired=tuple(used)
     )
-    # `apply_to` gives each new server an id above all `retired` ones. That is why `known` lists all used ids there.
+    # `apply_to` gives each new server an id above all `retired` ids. `known` declares every used id as retired, so that
+    # no new server gets one of them.
     members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
@@ -72,7 +76,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
 
 
 def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
-    """Yield the `myid` of each server, unless the ensemble knows another machine by that id."""
+    """Yield a claim for each server's `myid`, unless `claims` give that id only to other machines."""
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts:
             continue
@@ -86,8 +90,8 @@ def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Cla
 def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
     """Return every name and address by which the ensemble may know a server, including its former addresses.
 
-    A former address does not count if another host of the inventory has it, because the server is then a clone of that
-    other host.
+    A former address does not count if it belongs to another host of the inventory. In that case this server was cloned
+    from that host, and has merely inherited its files.
     """
     former_addresses = identity.own_addresses(facts) - {
         address for other in cluster.hosts for address in (other.address, other.entry)
@@ -96,7 +100,10 @@ def _list_aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
 
 
 def _pick_first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:
-    """Return, for each declared server, the first claim to an id that no other server has."""
+    """Return at most one claim for each ZooKeeper server of the inventory.
+
+    Earlier claims win. A claim is skipped if its server already has an id, or if its id is already taken.
+    """
     unassigned = {host.address for host in cluster.with_role(Role.ZOOKEEPER)}
     assigned: dict[int, str] = {}
     for number, address in claims:

@@ -1,11 +1,12 @@
 """Plans how to change a ZooKeeper ensemble from its current members to the inventory's, one server at a time.
 
-A change is safe if every majority of the old ensemble shares a member with every majority of the new one. No server can
-then be elected that has not seen the last commit (see Paxos, and "Ensemble sizing" in the Administrator's Guide).
-Adding or removing a single server is always safe.
+A change is safe if every majority of the old ensemble shares a member with every majority of the new one. Any new
+leader has then seen the last commit (see Paxos, and "Ensemble sizing" in ZooKeeper's Administrator's Guide). Adding or
+removing a single server is always safe.
 
-The module also has the functions with which the safety checks examine the servers' members and data. `facts` is what
-each reachable host has reported, by host name.
+The module also has helpers for the safety checks, which examine the servers' members and data. `facts` is what each
+reachable host has reported, by host name. In those facts, `peers` are the `server.N` lines of zoo.cfg, and a directory
+has `commits` if clients have written data to it.
 """
 
 from __future__ import annotations
@@ -39,10 +40,10 @@ class MemberChange:
 
 
 def plan_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange, ...]:
-    """Return the steps that lead from the current members to the declared ones, in order.
+    """Return the steps that lead from the current members to the inventory's members, in order.
 
-    Unreachable servers leave first, and all in one step, because they cannot be configured for steps in between. Then
-    the new servers join one by one, and finally the other old ones leave one by one.
+    Unreachable servers leave first. They all leave in one step, because mesosctl cannot reconfigure them for any
+    intermediate step. Then the new servers join one by one, and finally the remaining old servers leave one by one.
 
     The result is empty if there is nothing to change. It is also empty if no server has data yet, because all servers
     can then start together.
@@ -55,8 +56,8 @@ def plan_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberCh
     def count_differences(ensemble: Mapping[int, str]) -> int:
         return len(ensemble.keys() ^ goal.keys())
 
-    # After an interrupted change, servers may be in different ensembles. Start from the older one, which differs more
-    # from the declared ensemble.
+    # After an interrupted change, the servers may disagree about the members. Start from the older ensemble, so that
+    # the interrupted step is repeated. The older ensemble is the one that differs more from the goal.
     peers = max(current_ensembles, key=lambda ensemble: (count_differences(ensemble), sorted(ensemble)))
     names = {bracket_ipv6(alias): host.name for host in cluster.hosts for alias in (host.entry, host.address)}
     # The host name of each server, by id. The loop below updates it step by step.
@@ -90,7 +91,7 @@ def _order_steps(servers: Mapping[int, str], goal: Mapping[int, str], reached: C
 
 
 def _find_current_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
-    """Return the ensemble of each server as addresses by id, or nothing if no server has data.
+    """Return the ensemble that each server believes in, as addresses by id. The list is empty if no server has data.
 
     After an interrupted change, the result also has the ensemble from before that change.
     """
@@ -131,9 +132,9 @@ def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
 def majorities_meet(old: set[int], new: set[int]) -> bool:
     """Whether every majority of the old servers shares a server with every majority of the new ones.
 
-    Call the servers that are in both ensembles *common*. Even if a majority includes all other servers of its ensemble,
-    it needs a certain number of common ones: `fewest_old` or `fewest_new`. If these two numbers add up to more than
-    there are common servers, the two majorities must share one.
+    Call the servers that are in both ensembles *common*. A majority of the old ensemble contains at least `fewest_old`
+    common servers, and a majority of the new ensemble at least `fewest_new`. If the sum exceeds the number of common
+    servers, the two majorities must share a server.
     """
     common = len(old & new)
     fewest_old = len(old) // 2 + 1 - (len(old) - common)
@@ -142,10 +143,10 @@ def majorities_meet(old: set[int], new: set[int]) -> bool:
 
 
 def find_previous_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
-    """Yield the ids of the ensemble that a server still runs with, for each server that awaits a restart.
+    """For each server that awaits a restart (`pending`), yield the ids of the ensemble that it still runs with.
 
-    Such a server has not read its new zoo.cfg yet. Its previous ensemble is taken to be the servers in that file,
-    except those without data, which are only joining.
+    Such a server has not read its new zoo.cfg yet, and the old file no longer exists. The previous ensemble is
+    therefore inferred from the new file, by leaving out the servers without data, which are only now joining.
     """
     members = {host.zookeeper_id: facts.get(host.name) for host in cluster.with_role(Role.ZOOKEEPER)}
     without_data = [host for host in cluster.hosts if host.name in facts and _is_empty(cluster, facts[host.name])]
@@ -169,9 +170,9 @@ def _is_empty(cluster: Cluster, facts: Facts) -> bool:
 
 
 def find_configured_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Peer]]:
-    """Return the different ensembles in the hosts' zoo.cfg files. An interrupted change leaves two.
+    """Return the distinct ensembles in the hosts' zoo.cfg files. After an interrupted change, there are two.
 
-    Hosts that are no longer members count only if no member has a configuration.
+    The files of hosts that are no longer members are used only if no member has an ensemble in its zoo.cfg.
     """
     members = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
     configured: list[dict[int, Peer]] = []
@@ -188,8 +189,8 @@ def find_configured_ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> l
 def get_server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
     """Return the facts about the directory with a server's data.
 
-    This is the directory of the transaction log if that has `commits` (data that clients wrote), and otherwise
-    `dataDir`. On a host without a server, the directories that the inventory declares are used.
+    This is the directory of the transaction log if it has commits, and otherwise `dataDir`. On a host without a server,
+    the directories that the inventory declares are used.
     """
     server = facts.zookeeper
     data = server.get_directory(server.data_dir or cluster.zookeeper.data_dir)
@@ -206,9 +207,10 @@ def is_set_up(cluster: Cluster, facts: Facts) -> bool:
 def find_emptied_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
     """Return the hosts whose ZooKeeper has run before but has no data now, grouped by data directory.
 
-    A directory without commits, such as one with only `myid`, may belong to a server whose first start failed. Such a
-    directory counts as emptied only if a Mesos agent has registered, which proves that ZooKeeper had data. It does not
-    count while the server is serving, because the data is then in the server's memory.
+    A directory that has some of ZooKeeper's files but no commits is ambiguous, because the server's first start may
+    simply have failed. It counts as emptied only under two conditions. A Mesos agent must have registered, which proves
+    that ZooKeeper once had data. And the server must not be serving, because a serving server still has the data in
+    memory.
     """
     was_used = any(agent_facts.mesos.agent and agent_facts.mesos.agent.started for agent_facts in facts.values())
     hosts_by_directory: dict[str, list[str]] = {}

@@ -1,7 +1,7 @@
 """Detects a ZooKeeper ensemble in which only a minority of the servers still has the data, and the others are empty.
 
-The servers with data are the *survivors*. Empty servers vote like any other, so a majority of them could elect an empty
-leader. The survivors would then discard their data to follow it. The safety checks therefore refuse to simply start
+The servers with data are the *survivors*. Empty servers have a full vote, so a majority of them could elect an empty
+leader. The survivors would then discard their data to follow that leader. mesosctl therefore refuses to simply start
 such an ensemble.
 
 `mesosctl recover quorum` avoids the danger. It starts only as many empty servers as the survivors need for a quorum, so
@@ -51,8 +51,9 @@ class Minority:
 
     def _explain_recovery(self, cluster: Cluster) -> str:
         masters = {host.name for host in cluster.with_role(Role.MASTER)}
-        # Apache's masters keep a replicated log on their own disks. If it was lost on the same hosts, the masters would
-        # not regain their quorum either.
+        # Apache's masters keep their registry in a replicated log on their own disks, not in ZooKeeper. A host that has
+        # lost ZooKeeper's data has probably lost that log too. If too few masters are left for their own quorum,
+        # refilling ZooKeeper is not enough, so the advice is to give up the lost hosts.
         has_lost_log = masters and len(masters - set(self.empty)) < cluster.mesos.quorum
         if has_lost_log and not cluster.can(Capability.REGISTRY_IN_ZOOKEEPER):
             lost = (*self.empty, *self.silent)
@@ -65,10 +66,10 @@ class Minority:
 
 
 def find_minority(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | None:
-    """Return the state of an ensemble whose survivors need empty servers for a quorum, or None in any other case.
+    """Return a `Minority` if the survivors need empty servers for a quorum, and otherwise None.
 
-    The result is also None if any server is serving, if none has data, or if even the empty servers would not complete
-    a quorum. `facts` has the hosts that were reached.
+    The result is None as well if any server is serving, if no server has data, or if even the empty servers would not
+    complete a quorum. `facts` is what each reachable host has reported, by host name.
     """
     servers = cluster.with_role(Role.ZOOKEEPER)
     reached = [host for host in servers if host.name in facts]
@@ -76,7 +77,7 @@ def find_minority(cluster: Cluster, facts: Mapping[str, Facts]) -> Minority | No
     if not survivors or any(facts[host.name].zookeeper.serves for host in reached):
         return None
 
-    # A server that the survivors do not know is about to join, and has lost nothing.
+    # A server that is missing from the survivors' zoo.cfg is only about to join, so it has lost nothing.
     known_ids = {number for name in survivors for number in facts[name].zookeeper.peers}
     wiped = {name for names in find_emptied_servers(cluster, facts).values() for name in names}
     empty: list[str] = []

@@ -1,9 +1,11 @@
 """Installs the ZooKeeper software, from an OS package or from a release tarball.
 
-This is the first half of the chapter "Zookeeper" in docs/install-guide.md. A tarball in the inventory is always used.
-Otherwise, hosts with apt get `libzookeeper-java`. That is the server without the scripts, users and alternatives of the
-package `zookeeper`, which would also install a desktop Java. The RHEL family has no package, and gets the Apache
-release that is pinned here.
+If the inventory sets a tarball, that tarball is used. Otherwise, hosts with apt get `libzookeeper-java`, which contains
+only the server's jars. The fuller package `zookeeper` is avoided, because it adds its own scripts, users and
+alternatives, and installs a desktop Java. The RHEL family has no package, and gets the Apache release that is pinned
+here.
+
+The functions return *resources*, which describe the desired state of a host.
 """
 
 from __future__ import annotations
@@ -22,9 +24,10 @@ TITLE = "ZooKeeper software"
 
 HOME = "/opt/zookeeper"
 RELEASE_HOOK = f"{CONF}/zookeeper-env.sh"
-"""A file that mesosctl writes for the scripts in a release tarball.
+"""The file that adapts the scripts in a release tarball, such as zkServer.sh, to mesosctl's installation.
 
-Those scripts begin by sourcing zookeeper-env.sh in the release's `conf` folder, which is a link to this file.
+Those scripts begin by sourcing zookeeper-env.sh in the release's `conf` folder. mesosctl makes that path a link to this
+file.
 """
 PACKAGE = "libzookeeper-java"
 TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
@@ -45,10 +48,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _link_release_hook() -> Command:
-    """Return the resource that makes the release's own zkServer.sh read `RELEASE_HOOK`, by means of a symbolic link.
+    """Return the resource that links `RELEASE_HOOK` into the unpacked release, so that its zkServer.sh reads the hook.
 
-    mesosctl notices edits of unpacked files, but a link does not count as one. It is removed with those files. If the
-    release has its own file of that name, that file is kept.
+    mesosctl reports edits to an unpacked release, but an added link does not count as an edit. The link is removed
+    together with the release. If the release has its own zookeeper-env.sh, that file is kept.
     """
     link = f"{HOME}/conf/zookeeper-env.sh"
     return Command(
@@ -91,8 +94,9 @@ def build_class_path(cluster: Cluster, facts: Facts) -> str:
 def list_jars(cluster: Cluster, facts: Facts, *, with_tls: bool) -> list[str]:
     """Return the entries of a class path for ZooKeeper's server or client.
 
-    The manifest of Debian's jar lists most of its dependencies. These must be added: a logging back end (log4j in
-    Debian 12, logback in later releases), the logging API for ZooKeeper 3.4, and the parts of Netty that TLS needs.
+    The manifest of Debian's jar lists most of its dependencies, but not all. The missing ones are added here: a logging
+    back end (log4j in Debian 12, logback in later releases), the logging API for ZooKeeper 3.4, and the parts of Netty
+    that TLS needs.
     """
     if choose_tarball(cluster, facts):
         return [f"{HOME}/lib/*", f"{HOME}/*"]

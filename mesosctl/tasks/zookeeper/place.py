@@ -1,9 +1,11 @@
 """Moves a ZooKeeper server to the directories, port and user that the inventory declares.
 
 A server's *place* is a dict of the settings `dataDir`, `dataLogDir`, `clientPort` and `clientPortAddress` of zoo.cfg. A
-new place and a new owner of the files take effect together, during the server's turn in a rolling restart. Until then
-zoo.cfg keeps the current place. So a server that starts in between, for instance after a reboot, finds its data, and
-clients find the server. The shell script `move.sh` does the move.
+new place and a new owner of the files take effect together, while the server is stopped during a rolling restart. The
+shell script `move.sh` does the move.
+
+Until the move, zoo.cfg keeps the current place. So clients still find the server, and the server still finds its data
+if it restarts early, for instance after a reboot.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
 DATA_ENTRIES = ("version-2/", "myid", "zookeeper_server.pid", ".mesosctl-log", ".mesosctl-rest", "before-recovery-*/")
-"""Patterns for what belongs to the server in a data directory. Anything else there belongs to somebody else."""
+"""Patterns for the server's own files in a data directory. Any other file there belongs to another program."""
 LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zookeeper.out", "zookeeper-*.out")
 """Patterns for the server's files in its directory for log messages."""
 
@@ -35,9 +37,9 @@ def get_declared_place(cluster: Cluster) -> dict[str, str]:
 
 
 def find_place_before_move(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
-    """Return the current place of a host's server if it has to move or change its owner, and otherwise None.
+    """Return the server's current place if the server has to move, and otherwise None.
 
-    A server without data never has to move.
+    A change of the user also counts as a move. A server without data never has to move.
     """
     server = facts.zookeeper
     if server.config != "read" or not has_data(server):
@@ -74,9 +76,10 @@ def get_data_owner(facts: Facts) -> str:
 
 
 def build_move_command(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
-    """Return the command that moves a host's server while it is stopped, or that finishes an interrupted move.
+    """Return the command that moves a host's stopped server, or that finishes an interrupted move.
 
-    Returns None if there is nothing to do. `zk_moved` and `zk_move` are functions of `move.sh`.
+    Returns None if there is nothing to do. The command uses two functions of `move.sh`: `zk_moved` succeeds if the move
+    is complete, and otherwise `zk_move` is run.
     """
     server, zookeeper = facts.zookeeper, cluster.zookeeper
     current = find_place_before_move(cluster, facts)

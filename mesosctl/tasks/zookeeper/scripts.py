@@ -1,8 +1,9 @@
-"""Installs the commands `zkServer.sh` and `zkCli.sh`, which ZooKeeper's manual and the install guide use.
+"""Installs the commands `zkServer.sh` and `zkCli.sh`, which readers of ZooKeeper's manual expect to find.
 
-mesosctl writes its own versions. Debian's `libzookeeper-java` has neither script. The scripts in a release tarball are
-not on the PATH, and know nothing about the service or TLS. The server reads none of these files, so changing them
-restarts nothing.
+mesosctl writes its own versions, because the originals are missing or unsuitable. Debian's `libzookeeper-java` has
+neither script. The scripts in a release tarball are not on the PATH, and know nothing about the service or TLS.
+
+The server reads none of the files that are written here, so changing them restarts nothing.
 """
 
 from __future__ import annotations
@@ -17,12 +18,12 @@ from mesosctl.templates import render
 SERVER_SCRIPT = "/usr/local/bin/zkServer.sh"
 CLIENT_SCRIPT = "/usr/local/bin/zkCli.sh"
 CLIENT_CONF = "/etc/zookeeper/cli"
-"""The folder with the client's logging settings. With the server's settings, it would write into the server's log."""
+"""The folder with the client's own logging settings, which keep the client from writing into the server's log."""
 CLIENT_LOGGING = (f"{CLIENT_CONF}/log4j.properties", f"{CLIENT_CONF}/logback.xml")
 
 
 def build_files(cluster: Cluster, host: Host, facts: Facts, *, zoo_cfg: str, launcher: str) -> list[File]:
-    """Return the scripts and their settings, except for scripts that the host already has from somebody else."""
+    """Return the scripts and their settings files. A script is left out if it would overwrite somebody else's file."""
     has_systemd = facts.init == "systemd"
     class_path = ":".join([CLIENT_CONF, *package.list_jars(cluster, facts, with_tls=True)])
 

@@ -1,11 +1,11 @@
 """Declares the service that runs ZooKeeper on each of its hosts, and builds the shell commands that probe a server.
 
 The probes use ZooKeeper's command `srvr`, whose reply has a mode (leader, follower …) only while the server is part of
-a quorum. The service's `member` probe prints that mode, which decides the order of a rolling restart. A server that is
-configured not to answer `srvr` still counts as a member, so that it is restarted in its turn. The `ready` probe also
-opens a client session.
+a quorum. The `Service` has two probes. `member` prints the mode, so that a rolling restart can take one member at a
+time, and the leader last. For a server that is configured not to answer `srvr`, `member` prints `unknown`, so that this
+server is restarted one at a time too. `ready` succeeds once the server has a mode and opens client sessions.
 
-If a server's directories, port or user change, it is moved during its turn, while it is stopped (see `place.py`).
+If a server's directories, port or user change, its data is moved while it is stopped for the restart (see `place.py`).
 """
 
 from __future__ import annotations
@@ -69,9 +69,11 @@ def build_four_letter_command(cluster: Cluster, word: str) -> str:
 def build_session_refusal_test(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
     """Return a shell command that succeeds if the local server has answered `srvr`, but does not open a session.
 
-    `variable` is the name of the shell variable with that answer. The session is tried only if clients have written to
-    the ensemble. It uses TLS if zoo.cfg has mesosctl's keystore, but not while the file `tls_unless` exists. The caller
-    passes a file whose existence means that the server may not have read its zoo.cfg yet.
+    `variable` is the name of the shell variable with the reply to `srvr`. No session is tried on an ensemble without
+    client data, because the session would leave transactions that look like data.
+
+    The session uses TLS if zoo.cfg lists mesosctl's keystore. `tls_unless` is the path of a file that exists while the
+    server may not have read its current zoo.cfg yet. While that file exists, TLS is not used.
     """
     detect_tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
     find_server = "; ".join((f"port={cluster.zookeeper.client_port}", *_FIND_ADDRESS, detect_tls))
@@ -83,10 +85,10 @@ def build_session_refusal_test(cluster: Cluster, variable: str, *, tls_unless: s
 def _build_ready_test(cluster: Cluster, host: Host) -> str:
     """Return a shell command that succeeds once the local server is in the quorum and opens sessions.
 
-    An ensemble of two is special, because neither server works without the other. When a single server gets a second
-    one, the new server starts first. It cannot serve until the old server, which still serves alone, is restarted with
-    the new configuration. So in an ensemble of two, a server also counts as ready while it waits for a quorum and the
-    other server serves.
+    An ensemble of two is special, because neither server works without the other. When an ensemble grows from one
+    server to two, the new server starts first. It cannot serve until the old server has been restarted with the new
+    configuration. So in an ensemble of two, a server also counts as ready if it is waiting for a quorum while the other
+    server serves.
     """
     refuses = build_session_refusal_test(cluster, "_srvr")
     ready = (

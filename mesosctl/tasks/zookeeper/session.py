@@ -1,10 +1,10 @@
 """Builds shell commands that test whether a ZooKeeper server really serves clients, by opening and closing a session.
 
-A mode in the reply to `srvr` does not prove that. After a change of members, servers with the bug ZOOKEEPER-3829 report
-a mode but commit nothing.
+It is not enough that a server calls itself leader or follower in its reply to the command `srvr`. After a change of
+members, servers with the bug ZOOKEEPER-3829 do so, but commit nothing.
 
 The commands run on the server's host, with bash and without a ZooKeeper client. They send the raw bytes of a
-ConnectRequest and a closeSession (see zookeeper.jute), through openssl if the server has mesosctl's TLS.
+ConnectRequest and a closeSession (see zookeeper.jute). If the server uses TLS, the bytes are sent through openssl.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from mesosctl.templates.filters import sh
 MAX_NODES_WHEN_EMPTY = 5
 """The most znodes that an ensemble has before any client has written to it.
 
-No session is opened on such an ensemble, because the safety checks would mistake the session's transactions for data.
+No session is opened on such an ensemble. A session leaves transactions in the log, and mesosctl's checks against data
+loss would mistake them for real data.
 """
 _TEST_TIMEOUT_SECONDS = 15
 _SESSION_TIMEOUT_MS = 10_000
@@ -42,7 +43,8 @@ _OPEN_AND_CLOSE_SESSION = (
     "exec 3<&${COPROC[0]} 4>&${COPROC[1]}",
     "else exec 3<>/dev/tcp/$address/$port 4>&3",
     "fi",
-    # The answer has its length, the protocol's version, and the session's timeout, which is 0 in a refusal.
+    # The reply begins with three 4-byte numbers: its length, the protocol version, and the session timeout. The timeout
+    # is 0 if the server refuses the session.
     f'{_CONNECT} && [ "$(head -c 12 <&3 | od -An -j8 -tu4)" -gt 0 ] || exit 1',
     f"{_CLOSE} && cat <&3 >/dev/null",
     "exit 0",
