@@ -45,22 +45,24 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     records.append(cluster.origins.learned.zookeeper)
     retired = {number for record in records for number in record.retired}
 
-    configured = [
+    zoo_cfg_claims = [
         (number, peer.address.strip("[]"))
         for peers in find_configured_ensembles(cluster, facts)
         for number, peer in peers.items()
     ]
-    recorded = [(number, address) for record in records for number, address in record.servers if number not in retired]
-    used = retired | {number for number, _ in (*configured, *recorded)}
+    recorded_claims = [
+        (number, address) for record in records for number, address in record.servers if number not in retired
+    ]
+    used_ids = retired | {number for number, _ in (*zoo_cfg_claims, *recorded_claims)}
 
     # The inventory declares the ids itself, so only the retired ones need to be recorded.
     if not cluster.origins.has_lists:
-        return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
+        return ZooKeeperIds(retired=tuple(sorted(used_ids - {host.zookeeper_id for host in cluster.hosts})))
 
     # A server's own `myid` has priority over zoo.cfg, and zoo.cfg over the records.
-    own_claims = _read_own_ids(cluster, facts, [*configured, *recorded])
+    myid_claims = _read_own_ids(cluster, facts, [*zoo_cfg_claims, *recorded_claims])
     known = ZooKeeperIds(
-        servers=_pick_first_claims(cluster, [*own_claims, *configured, *recorded]), retired=tuple(used)
+        servers=_pick_first_claims(cluster, [*myid_claims, *zoo_cfg_claims, *recorded_claims]), retired=tuple(used_ids)
     )
     # `apply_to` gives each new server an id above all `retired` ids. `known` declares every used id as retired, so that
     # no new server gets one of them.
@@ -72,7 +74,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
             f"the ensemble has given out the id {HIGHEST_ID}, and a new ZooKeeper server needs a higher one",
             fix="write the inventory with `hosts`, and give that server a zookeeper_id that no other one has",
         )
-    return ZooKeeperIds(servers=tuple(sorted(servers.items())), retired=tuple(sorted(used - servers.keys())))
+    return ZooKeeperIds(servers=tuple(sorted(servers.items())), retired=tuple(sorted(used_ids - servers.keys())))
 
 
 def _read_own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
