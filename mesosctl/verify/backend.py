@@ -1,8 +1,8 @@
 """A testinfra backend that runs the commands of `mesosctl verify` over mesosctl's own SSH connections.
 
-testinfra is the pytest plugin in which the acceptance checks are written. With this backend they reach a host in the
-same way as every other mesosctl command. It behaves like testinfra's own SSH backend logged in as root;
-tests/integration/test_testinfra_backend.py compares the two.
+The acceptance checks of `mesosctl verify` are written with testinfra, a pytest plugin. With this backend, the checks
+reach a host in the same way as every other mesosctl command. The backend behaves like testinfra's own SSH backend
+logged in as root. tests/integration/test_testinfra_backend.py compares the two.
 """
 
 from __future__ import annotations
@@ -21,9 +21,10 @@ COMMAND_SECONDS = 60.0
 """The timeout of one command. It can be short, because a check only reads the current state and never waits."""
 
 ENGLISH_MESSAGES = '[ -z "${LC_ALL:-}" ] || export LANG="$LC_ALL"; unset LC_ALL; export LC_MESSAGES=C'
-"""Shell code that makes programs print their messages in English, because checks parse them.
+"""Shell code that makes programs print their messages in English, because checks parse the messages.
 
-The host's character set is kept. Otherwise `ls` would garble names that are not ASCII.
+LC_ALL would override LC_MESSAGES, so its value is moved to LANG. That keeps the host's character set. Otherwise `ls`
+would garble names that are not ASCII.
 """
 
 
@@ -56,7 +57,8 @@ class Backend(BaseBackend):  # type: ignore[misc]
 
         Raises TransportError if the connection is lost, or if the response is incomplete.
         """
-        text = self.get_command(command, *args)  # `host.sudo` replaces this method
+        # Inside `with host.sudo():`, testinfra replaces `get_command` with a function that calls `get_sudo_command`.
+        text = self.get_command(command, *args)
         lines: list[str] = []
         result = run_command(
             self._connection,
@@ -73,7 +75,7 @@ class Backend(BaseBackend):  # type: ignore[misc]
     def get_sudo_command(self, command: str, sudo_user: str | None) -> str:
         """Return the command wrapped to run as `sudo_user`, or as root if that is None.
 
-        If the session is already root's, sudo is not used for root, because a host need not have it installed.
+        To run as root, the result uses sudo only if the shell is not root already. A host need not have sudo installed.
         """
         with_sudo = str(super().get_sudo_command(command, sudo_user))
         if sudo_user is not None:
@@ -88,9 +90,12 @@ class Backend(BaseBackend):  # type: ignore[misc]
 def _wrap_with_base64(command: str) -> str:
     """Return a script that runs `command`, encodes its stdout and its stderr in base64, and exits with its status.
 
-    The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. The script
-    uses three extra file descriptors: 3 carries the command's stdout past the encoder of its stderr, 4 carries its exit
-    status out of the pipelines, and 5 is the script's own stdout.
+    The connection carries lines of text, but testinfra's `file.content` and `stdout_bytes` must be exact. Each of the
+    two streams is piped through a `base64` of its own. That needs three extra file descriptors:
+
+        3    takes the command's stdout to the outer `base64`, while its stderr goes to the inner one
+        4    takes the command's exit status out of the pipelines
+        5    is the script's own stdout
     """
     # A shell prints "Killed" when its child dies from a signal. That must not become part of the command's output.
     run_and_print_status = f"(exec 2>&1 >&3 3>&- 4>&- 5>&-; eval {shlex.quote(command)}); echo $? >&4"

@@ -1,8 +1,10 @@
-"""Works out which chapters of the install guide a run of `mesosctl verify` has not checked, and why.
+"""Works out which chapters of mesosctl's install guide a run of `mesosctl verify` has not checked, and why.
 
-Each acceptance check belongs to a chapter of docs/install-guide.md. A run can pass although it has skipped a whole
-chapter, for example because the inventory declares no proxy. The report lists each such gap as an `Omission`. A
-"shipped" test is one that comes with mesosctl, as opposed to a user's own.
+Each acceptance check is a pytest test, and belongs to a chapter of docs/install-guide.md. A run can pass although it
+has skipped a whole chapter, for example because the inventory declares no proxy. The report lists each such gap as an
+`Omission`.
+
+A test is "shipped" if it comes with mesosctl. Users can add tests of their own, which belong to no chapter.
 """
 
 from __future__ import annotations
@@ -15,14 +17,17 @@ from mesosctl.model import Cluster, Role, SelinuxMode
 from mesosctl.verify.results import NOT_APPLICABLE, CheckOutcome, Omission
 
 MANAGED_FILES = "Managed files"
-"""The title that the report uses instead of a chapter's, if the files that mesosctl manages were not compared."""
+"""The title of an omission that is not about a chapter, but about the files that mesosctl manages on the hosts.
+
+The test `MANAGED_FILES_TEST` compares these files with what the inventory declares.
+"""
 MANAGED_FILES_TEST = "test_managed_files"
 
 UNREACHED_REASON = "its hosts could not be reached"
 DESELECTED_REASON = "--limit, --role or -k leaves out its checks"
 
 Obstacle = Callable[[Cluster], str]
-"""Returns why a chapter cannot be checked with this inventory, or "" if it can."""
+"""A function that returns why a chapter cannot be checked with this inventory, or "" if nothing prevents it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +38,7 @@ class Chapter:
     tests: tuple[str, ...]
     """Patterns for the names of the shipped tests that check it."""
     obstacles: tuple[Obstacle, ...] = ()
+    """The possible reasons why the chapter cannot be checked. The first that applies is reported."""
 
     def includes(self, test: str) -> bool:
         return any(fnmatchcase(test, pattern) for pattern in self.tests)
@@ -112,7 +118,8 @@ def list_omissions(
         if reason := _explain_omission(chapter, cluster, selected, outcomes):
             omissions.append(Omission(chapter.title, reason))
 
-    # The comparison of files is reported by host. It may have been skipped on a host, or not have reached the host.
+    # The comparison of files is reported by host. List the hosts where it was skipped, and the hosts that could not be
+    # reached.
     hosts_by_reason: dict[str, list[str]] = {}
     for outcome in outcomes:
         if outcome.test == MANAGED_FILES_TEST and outcome.status == NOT_APPLICABLE:

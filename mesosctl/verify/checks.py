@@ -1,12 +1,15 @@
-r"""The `@check` decorator, which says to which hosts and clusters an acceptance test of `mesosctl verify` applies.
+"""The `@check` decorator. It says which hosts and clusters an acceptance test of `mesosctl verify` applies to.
 
     @check(Role.MASTER)
     def test_unit(host: Host) -> None:
-        \"\"\"The master starts with the host\"\"\"
+        '''The master starts with the host'''
 
 The test's docstring states what must be true, and is printed in the report. The test runs once for each host with the
-role. Its fixture `node` is that host in the inventory, and `host` is the testinfra object that runs commands on it.
-With `once=True` the test runs once for the whole cluster, and reaches hosts through the fixture `on`.
+role. The fixture `node` is that host's entry in the inventory. The fixture `host` is the testinfra object that runs
+commands on the host.
+
+With `once=True`, the test runs once for the whole cluster. It then gets the testinfra object of any host from the
+fixture `on`.
 """
 
 from __future__ import annotations
@@ -24,7 +27,10 @@ When = Callable[[Cluster], bool]
 
 MARK = "check"
 CHAPTERS = ("SSH", "Proxy", "SELinux", "Firewall", "Docker", "ZooKeeper", "Mesos", "HA", "Marathon", "Files")
-"""The titles by which the report groups checks, in the order in which they build on each other. Others come last."""
+"""The titles under which the report groups the checks.
+
+They are ordered so that each subject builds on the earlier subjects. Checks with any other title come last.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,8 +47,8 @@ class Scope:
     def applies(self, cluster: Cluster, host: Host | None, role: Role | None) -> bool:
         """Return whether the test should run for `host`, or for the whole cluster if `host` is None.
 
-        `role` is the value of the option `--role`. If it is given, only the tests whose own `role` is exactly that
-        apply.
+        `role` is the value of the option `--role`. If it is given, a test applies only if `self.role` is that same
+        role.
         """
         if self.when and not self.when(cluster):
             return False

@@ -47,7 +47,7 @@ class Fixtures:
         self._transport = SshTransport(cluster)
         self._hosts: dict[str, Host] = {}
         self._connection_errors: dict[str, TransportError] = {}
-        """The error of each host that could not be reached, so that it is not tried again for every test."""
+        """The error of each host that could not be reached. Such a host is not tried again for every test."""
         self._file_comparisons: Mapping[str, FileComparison] | None = None
         self._tested_host_name = WHOLE_CLUSTER
         """The name of the host that the current test is for, or `WHOLE_CLUSTER`. Subclasses set it before each test."""
@@ -68,7 +68,7 @@ class Fixtures:
             metafunc.parametrize("node", nodes, ids=[node.name for node in nodes])
 
     def _select_nodes(self, metafunc: pytest.Metafunc) -> Sequence[Node]:
-        """Return those of the selected hosts that the test module's `testinfra_hosts` lists.
+        """Return the selected hosts that are also listed in the test module's variable `testinfra_hosts`.
 
         As in testinfra, the option `--hosts` overrides that variable.
         """
@@ -100,7 +100,7 @@ class Fixtures:
         if scope.once:
             are_all_hosts_selected = set(self._nodes) == set(self._cluster.hosts)
             return are_all_hosts_selected and scope.applies(self._cluster, host=None, role=self._role)
-        # If no host matches, pytest still creates the test once, without a host.
+        # If no host matches, pytest still creates the test once, without a host. Such a test must not run.
         return get_tested_host_name(item) != WHOLE_CLUSTER
 
     def _send_request(self, node: Node, role: Role, path: str) -> HttpAnswer:
@@ -108,11 +108,13 @@ class Fixtures:
         return get(self._choose_sender(node), self._cluster, node, role, path, sender=self._tested_host_name)
 
     def _choose_sender(self, node: Node) -> Host:
-        """Return the host from which to send an HTTP request to a service on `node`.
+        """Return the host that should send an HTTP request to a service on `node`.
 
-        In a test of one host, that host sends the request, as its own programs would. In a test of the whole cluster,
-        `node` itself does. If it cannot be reached, another host is used, but in a secured cluster only a server (a
-        host with ZooKeeper, a master or Marathon), because other hosts must not see the passwords.
+        In a test of one host, the tested host sends the request, as its own programs would.
+
+        In a test of the whole cluster, `node` sends the request to itself. If `node` cannot be reached over SSH,
+        another host is used. In a secured cluster, the request contains a password that agents must not see. So the
+        other host must then be a server: a host with ZooKeeper, a master or Marathon.
         """
         if self._tested_host_name != WHOLE_CLUSTER:
             return self._connect_to(self._cluster.host(self._tested_host_name))
@@ -141,7 +143,10 @@ class Fixtures:
 
 
 def find_module_hosts(cluster: Cluster, test: pytest.Function) -> Sequence[Node]:
-    """Return the hosts in `testinfra_hosts` of a test's module, or all hosts if it has none. Raises UsageError."""
+    """Return the hosts that a test's module lists in `testinfra_hosts`. Raises UsageError.
+
+    Return all hosts if the module does not define that variable.
+    """
     specs = getattr(test.module, "testinfra_hosts", None)
     if specs is None:
         return cluster.hosts
@@ -162,7 +167,7 @@ def get_scope(item: pytest.Item) -> Scope:
 
 
 def get_tested_host_name(item: pytest.Item) -> str:
-    """Return the name of the host that a test is for, or `WHOLE_CLUSTER` if it has none."""
+    """Return the name of the host that a test is for, or `WHOLE_CLUSTER` if the test is not for a particular host."""
     assert isinstance(item, pytest.Function)
     node = item.callspec.params.get("node") if hasattr(item, "callspec") else None
     return node.name if isinstance(node, Node) else WHOLE_CLUSTER

@@ -22,8 +22,8 @@ Only the name is used, because the inventory says how to log in.
 def select_hosts(cluster: Cluster, specs: Iterable[str], *, source: str) -> list[Host]:
     """Return the hosts that the specifications refer to, in the inventory's order.
 
-    A name is `all`, a host's name or address, or anything that `--limit` accepts. Any other name raises a UsageError,
-    whose message says that it came from `source`.
+    A specification can name `all`, a host's name or address, or anything that mesosctl's option `--limit` accepts. Any
+    other name raises a UsageError. `source` tells the user in that error where the specification came from.
     """
     names: set[str] = set()
     for spec in specs:

@@ -1,7 +1,7 @@
 """Sends HTTP requests from a host of the cluster to the cluster's services, for the checks of `mesosctl verify`.
 
-The requests are made by a small bash script on the host, so the checks see what the hosts see, and need no curl there.
-A `Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
+A small bash script on the host makes the requests. So the checks see what the hosts see, and the hosts need no curl. A
+`Node` is a host's entry in the inventory. A `Host` is the testinfra object that runs commands on a host.
 """
 
 from __future__ import annotations
@@ -42,7 +42,8 @@ def get(
 ) -> HttpAnswer:
     """Request `path` from the service that `node` runs for `role`, and return the response. This implements `Ask`.
 
-    `host` sends the request, and `sender` is its name. With `anonymous`, no credentials are sent.
+    `host` sends the request. `sender` is the name of that host, and decides which credentials are used. With
+    `anonymous`, no credentials are sent.
     """
     login = None if anonymous else _choose_login(cluster, node, role, sender)
     return fetch(host, endpoints.build_service_url(cluster, node, role), path, login)
@@ -64,11 +65,11 @@ def fetch(host: Host, url: str, path: str, login: Login | None, *, name: str = "
 
 
 def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | None:
-    """Return the credentials with which the host `sender` requests a service, or None if it needs none.
+    """Return the credentials that the host `sender` should use for a service, or None if the service needs none.
 
-    The vault holds a secured cluster's passwords. It calls a host "confined" if the host has only ever had the secrets
-    of its own agent. Such a host must not be given the passwords of masters and Marathon now, so it logs in to them as
-    the user that Prometheus uses for metrics.
+    The credentials pass through the sender, so they must not reveal a new secret to it. A host is "confined" if it has
+    only ever had the secrets of its own agent. It must not get the passwords of masters and Marathon. So it logs in to
+    them with the account that Prometheus uses for metrics. `cluster.vault` holds a secured cluster's passwords.
     """
     if role is Role.AGENT:
         return endpoints.find_agent_login(cluster, endpoints.build_service_url(cluster, node, role))
@@ -90,7 +91,10 @@ def fetch_anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> l
 
 
 def _send_raw_request(host: Host, server: SplitResult, lines: Sequence[str]) -> str:
-    """Send these lines from `host` to the server, and return its raw response. Raises AssertionError if none comes."""
+    """Send these lines from `host` to the server, and return the raw response.
+
+    Raises AssertionError if there is no response.
+    """
     print_request = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))}"
     if server.scheme == "https":
         # TLS_CLIENT is an `openssl s_client` command.
@@ -114,12 +118,17 @@ class _FakeSocket(io.BytesIO):
 
 
 def ask_all(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
-    """Request `path` from every host with this role, and return the responses by host name, skipping silent hosts."""
+    """Request `path` from every host with this role, and return the responses by host name.
+
+    Hosts that do not respond are left out.
+    """
     return dict(_iterate_responses(ask, cluster, role, path))
 
 
 def ask_leading_master(ask: Ask, cluster: Cluster, path: str) -> HttpAnswer:
-    """Return the response for a path that only the leading master serves. Raises AssertionError if none does."""
+    """Return the response for a path that only the leading master serves. Raises AssertionError if no master serves
+    it.
+    """
     for _, answer in _iterate_responses(ask, cluster, Role.MASTER, path):
         if answer.status == 200:
             return answer

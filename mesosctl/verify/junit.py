@@ -20,7 +20,7 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
     """Write a report with a test suite for each host, and a test case for each check. Raises MesosctlError.
 
     `cluster` is the cluster's name. The checks of the whole cluster have a suite of their own, under the pseudo host
-    name `WHOLE_CLUSTER`. Each of the `omissions`, which say what was not checked, becomes a skipped case in that suite.
+    name `WHOLE_CLUSTER`. `omissions` says what was not checked. Each omission becomes a skipped case in that suite.
     """
     root = Xml.Element("testsuites", name=f"verify {cluster}")
     suites = {result.host: _add_suite(root, cluster, result) for result in results}
@@ -37,10 +37,13 @@ def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult], omiss
 
 
 def write_unfinished_junit(path: Path, reason: str) -> None:
-    """Write a report whose only case is an error, so that CI does not find the report of an earlier run instead.
+    """Write a preliminary report whose only case is an error. Raises MesosctlError.
+
+    This is called before the checks run, and again if an error stops the run. After an aborted run, CI thus finds this
+    error instead of the report of an earlier run.
 
     A file that is evidently not a report is left alone. In `--junit inventory.yaml`, for example, the user has probably
-    forgotten the report's name. Raises MesosctlError.
+    forgotten the report's name.
     """
     if not _may_be_report(path):
         return
@@ -53,11 +56,11 @@ def write_unfinished_junit(path: Path, reason: str) -> None:
 
 
 def _may_be_report(path: Path) -> bool:
-    """Return whether it is safe to write a report here: the file is new, empty, or looks like XML."""
+    """Return whether it is safe to write a preliminary report here: the file is new, empty, or looks like XML."""
     try:
         if not path.exists():
             return path.absolute().parent.is_dir()
-        # The reader of a pipe or a device would receive two documents, this one and the final report.
+        # The reader of a pipe or a device would receive two documents: the preliminary report and the final report.
         if not path.is_file():
             return False
         with path.open("rb") as file:
@@ -80,7 +83,8 @@ def _add_suite(root: Xml.Element, cluster: str, result: VerifyResult) -> Xml.Ele
         classname = f"{cluster}.{outcome.host}.{outcome.chapter}"
         name = outcome.promise  # the sentence that states what is checked
 
-        # Some CI servers keep only one of the cases that share a name, as two tests with the same docstring would.
+        # Two tests with the same docstring get the same name, and some CI servers keep only one case of each name. So
+        # number the duplicates.
         occurrences[classname, name] += 1
         if occurrences[classname, name] > 1:
             name += f" ({occurrences[classname, name]})"

@@ -1,11 +1,14 @@
 """Finds the files on hosts that differ from what mesosctl would write, for `mesosctl verify`.
 
-It makes the same dry run as `mesosctl plan`, but only for the resources that are files. The dry run takes no lock and
-writes nothing to a host. It asks for no diffs, so no file's content leaves a host. It also skips the safety checks that
-guard real changes: a changed file can make such a check stop the run, and that very file would then not be reported.
+mesosctl describes a host's desired state as *resources*, such as files, packages and services. `mesosctl plan` compares
+all resources with the hosts in a dry run. This module makes the same dry run for only the files. It takes no lock, and
+writes nothing to a host. It asks for no diffs, so no file's content leaves a host.
+
+The safety checks that guard real changes are skipped. A changed file could make such a check stop the run, and the
+change would then not be reported.
 
 A "server" is a host that runs ZooKeeper, a master or Marathon. The "runtime" is the implementation of Mesos that is
-bundled with mesosctl, and has the same version.
+bundled with mesosctl. Its version number is always mesosctl's own.
 """
 
 from __future__ import annotations
@@ -38,9 +41,9 @@ from mesosctl.tasks.sections.monitoring import Monitoring
 
 FILE_RESOURCES = (File, FileReverted, Block, SettingLine, Link, Directory, FileCommand)
 PREPARED_COMPONENTS = frozenset(tasks.COMPONENT_NAMES) - {"mesos_package"}
-"""The components for which keys and secrets must be prepared.
+"""The components whose keys and secrets must be loaded before their files can be rendered.
 
-`mesos_package` is left out, because preparing it would pack or download the runtime.
+`mesos_package` is left out, because preparing that component would pack or download the runtime.
 """
 
 
@@ -69,8 +72,8 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
     context = ClusterReader(cluster=cluster, limit=limit, action="verify", options=Options(parallel=parallel))
 
     try:
-        # Like `plan`, also ask the servers that were not selected. What they have recorded about the cluster completes
-        # the inventory.
+        # Like `plan`, also gather facts from the servers that were not selected. Servers store a record of the cluster,
+        # which is needed to complete the inventory.
         context.gather_facts(hosts, [host for host in cluster.hosts if host.is_server])
         return _compare_hosts(context.with_resolved_cluster())
     except MesosctlError as error:
@@ -83,7 +86,8 @@ def compare_managed_files(cluster: Cluster, hosts: Sequence[Host], *, parallel: 
 def _find_missing_references(cluster: Cluster) -> list[str]:
     """Return the inventory's references to secrets (`env:NAME`, `file:PATH`) that have no value on this machine.
 
-    Only those secrets are considered that are merely copied to hosts, such as the passwords of Docker registries.
+    This covers only secrets that are copied into files on the hosts, such as the passwords of Docker registries. A
+    missing proxy password is handled by `_FileSelector`.
     """
     copied_secrets = [
         *(login.password for login in cluster.docker.logins.values()),
@@ -109,7 +113,7 @@ def _compare_hosts(context: ClusterReader) -> dict[str, FileComparison]:
 
 
 def _explain_missing_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
-    """Return why this machine cannot know the cluster's certificates and passwords, or "" if it has them."""
+    """Return a message if this machine lacks the cluster's certificates and passwords, and otherwise ""."""
     trusted_cas_by_host = {name: host_facts.identity.authorities for name, host_facts in facts.items()}
     problem = authority.check_machine_is_current(cluster, trusted_cas_by_host)
 
@@ -123,8 +127,8 @@ def _explain_other_release(cluster: Cluster, host: Host, facts: Mapping[str, Fac
     if facts[host.name].upgrading:
         return "an upgrade is unfinished; run `mesosctl upgrade` again, or `mesosctl rollback`"
 
-    # A host without the bundled runtime, such as an agent of Apache Mesos, does not show which release wrote its
-    # files. The other hosts of the cluster do.
+    # The runtime's version shows which release of mesosctl wrote a host's files. If this host has no such runtime, as
+    # with an agent of Apache Mesos, use the versions on the cluster's other hosts.
     own_version = _find_runtime_version(cluster, facts[host.name])
     versions = {own_version} if own_version else {_find_runtime_version(cluster, other) for other in facts.values()}
 
@@ -138,8 +142,9 @@ def _find_runtime_version(cluster: Cluster, facts: Facts) -> str:
     link_path = bundled_release(cluster)
     digests = dict(facts.releases)
 
-    # `digests` has the SHA-256 of each unpacked release, by path. The symlink leads to a folder that is named
-    # VERSION-BUILD, where BUILD is the start of the digest. The symlink and the folder have the same digest.
+    # `link_path` is the symlink to the release in use. `digests` has a SHA-256 for each unpacked release and for that
+    # symlink, by path. So the folder in use is the path with the same digest as the symlink. Its name is VERSION-BUILD,
+    # where BUILD is the start of the digest.
     for path, digest in digests.items():
         if digest == digests.get(link_path) and path.endswith(f"-{digest[:8]}"):
             return posixpath.basename(path).rpartition("-")[0]
@@ -169,11 +174,14 @@ class _FileSelector:
         password = cluster.proxy.password
         self._missing_password = password if password and password.value is None else None
         self._names: dict[str, str] = {}
-        """What the report calls each selected resource, by its id."""
+        """The name of each selected file in the report, by the id of its resource."""
         self._hosts_with_omissions: set[str] = set()
 
     def select_files(self, step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        """Return the files among a step's resources, except those that would contain an unavailable proxy password."""
+        """Return the files among the resources of one step of the run.
+
+        If the proxy's password is not available on this machine, the files that would contain it are left out.
+        """
         if self._missing_password:
             # A file that comes out the same with two made-up passwords does not contain the password.
             first, second = (_list_files(step, _insert_random_proxy_password(cluster), host, facts) for _ in range(2))
@@ -210,8 +218,8 @@ class _FileSelector:
 def _list_files(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     files = [resource for resource in step.resources(cluster, host, facts) if isinstance(resource, FILE_RESOURCES)]
 
-    # `bootstrap --bundle` installs from an offline bundle, and gives a host no package repositories. `verify` has no
-    # such option, so it also relies on the host's facts to know that these files are not expected.
+    # A host that was installed from an offline bundle (`bootstrap --bundle`) has no files for package repositories.
+    # `verify` has no option `--bundle`, so the host's facts must also be consulted to recognize such a host.
     is_offline = bool(cluster.bundle) or facts.offline
     return [file for file in files if not (is_offline and adds_repository(file))]
 

@@ -1,8 +1,8 @@
 """Keeps the cluster's secrets out of what `mesosctl verify` reports about a user's own tests.
 
-The mask that other commands apply to their output recognizes only a whole secret. But pytest shortens values, and cuts
-them apart in its diffs. So this module masks the operands of a failed comparison before pytest explains it, and also
-masks fragments of secrets.
+Other commands pass their output through `Mask`, which recognizes only a whole secret. But pytest shortens values, and
+cuts them apart in its diffs. So this module masks the operands of a failed comparison before pytest explains the
+failure. It also masks fragments of secrets.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.settings.references import list_secret_texts
 
 MIN_FRAGMENT_LENGTH = 8
-"""The shortest fragment of a secret that is masked wherever it appears. Shorter ones would match ordinary words."""
+"""The shortest fragment of a secret that is masked wherever it appears. Shorter fragments would match ordinary
+words.
+"""
 
 
 class ReportMask:
@@ -29,11 +31,9 @@ class ReportMask:
         self._mask = Mask(cluster)
 
     def __call__(self, text: str) -> str:
-        """Return the text with every secret, and every run of `MIN_FRAGMENT_LENGTH` or more characters of one,
-        hidden.
-        """
-        # Without a final line break, the mask would treat the text as one line of a stream, and would carry an
-        # unfinished private key over to the next text.
+        """Return the text with all secrets hidden, including fragments of at least `MIN_FRAGMENT_LENGTH` characters."""
+        # Add a line break for `Mask`. Without it, `Mask` treats the text as one line of a stream. After a line that
+        # begins a private key, it would then go on hiding the next texts too.
         text = self._mask(f"{text}\n").removesuffix("\n")
 
         # Find the stretches that consist of fragments of secrets, merging those that overlap.

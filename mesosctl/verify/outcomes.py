@@ -1,6 +1,6 @@
 """Turns pytest's reports about one test into the `CheckOutcome` that `mesosctl verify` shows.
 
-A test is either "shipped", which means that it is one of mesosctl's own acceptance checks, or written by the user.
+A test is "shipped" if it is one of mesosctl's own acceptance checks. Any other test was written by the user.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from mesosctl.verify.fixtures import get_tested_host_name
 from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, WHOLE_CLUSTER, CheckOutcome
 
 MAX_LINE_LENGTH = 400
-"""The longest line in the explanation of a failure. The middle of a longer one is cut out."""
+"""The longest line in the explanation of a failure. Longer lines have their middle cut out."""
 BARE_ASSERTION = re.compile(r"(assert (?:not )?(?:True|False|None))\n \+ +(where .*)")
 """Matches an explanation that begins with a line such as `assert False`, which means nothing without the next line."""
 
@@ -23,13 +23,13 @@ BARE_ASSERTION = re.compile(r"(assert (?:not )?(?:True|False|None))\n \+ +(where
 def read_outcome(
     item: pytest.Item, reports: Sequence[pytest.TestReport], *, is_shipped: bool, mask: Callable[[str], str]
 ) -> CheckOutcome:
-    """Return the outcome of a test from the reports of its phases and subtests. It fails if any of them has failed.
+    """Return the outcome of a test from the reports of its phases and subtests. One failed report fails the test.
 
-    For a shipped check, only the assertion's message is kept. It says all that the operator needs, and pytest's
-    explanation could quote a password. A user's own test often has no message, so its outcome includes pytest's
-    explanation, after `mask` has hidden the cluster's secrets.
+    For a shipped check, only the assertion's message is kept. The message says all that the operator needs, and
+    pytest's explanation could quote a password. A user's own test often has no message, so its outcome includes
+    pytest's explanation. `mask` first hides the cluster's secrets in that text.
 
-    The outcome's `promise` is the sentence that the report prints for the test: its docstring, or else its name.
+    The outcome's `promise` is the sentence that the report prints for the test: the test's docstring, or else its name.
     """
     assert isinstance(item, pytest.Function)
 
@@ -66,7 +66,9 @@ def get_chapter_title(item: pytest.Item) -> str:
 
 
 def _read_parameters(item: pytest.Function) -> str:
-    """Return the id of a parametrized case without its host, such as `socat`; "" if it has no other parameters."""
+    """Return the id of a parametrized case without its host, such as `socat`. Return "" if the host is the only
+    parameter.
+    """
     parameters = item.name.removeprefix(item.originalname)[1:-1]  # `test_x[m1-socat]` gives `m1-socat`
     if (host := get_tested_host_name(item)) != WHOLE_CLUSTER:
         parameters = parameters.removeprefix(host).removeprefix("-")

@@ -1,6 +1,6 @@
 """Runs a function for each of many items in parallel, each in a forked process.
 
-`mesosctl verify` uses this to check several hosts at once. A forked process inherits all data of this one, including
+`mesosctl verify` uses this to check several hosts at once. A forked process inherits all data of its parent, including
 secrets, so nothing has to be sent to it. Only its result comes back through a pipe.
 """
 
@@ -31,10 +31,12 @@ THREAD_EXIT_SECONDS = 10.0
 
 @contextmanager
 def wait_for_new_threads() -> Iterator[None]:
-    """At the end of the block, wait until the threads that it has started are gone, so that forking is safe.
+    """At the end of a `with` block, wait until the threads that the block has started are gone, so that forking is
+    safe.
 
-    Joining them is not enough. An exiting thread still cleans up in OpenSSL after Python regards it as ended. A process
-    that is forked in that moment inherits a lock that nobody will release, and hangs at its first SSH connection.
+    Joining the threads is not enough. After Python regards a thread as ended, the thread still cleans up in OpenSSL,
+    and holds a lock for that. A process that is forked in that moment inherits the lock, and nobody releases it. The
+    process then hangs at its first SSH connection.
     """
     threads_before = _list_threads()
     yield
@@ -42,7 +44,9 @@ def wait_for_new_threads() -> Iterator[None]:
 
 
 def _list_threads() -> set[int]:
-    """Return the ids of this process's threads. On Linux, they include those that Python regards as ended."""
+    """Return the ids of this process's threads. On Linux, this includes exiting threads that Python regards as
+    ended.
+    """
     try:
         return {int(name) for name in os.listdir("/proc/self/task")}
     except OSError:
@@ -81,7 +85,7 @@ class _Fork(Generic[Item, Found]):
         child_pipe.close()
 
     def receive_result(self) -> Found:
-        """Return the process's result, and clean it up. Raises MesosctlError if it has exited without one."""
+        """Return the process's result, and clean up the process. Raises MesosctlError if it exited without a result."""
         try:
             result: Found = self.result_pipe.recv()
         except EOFError:

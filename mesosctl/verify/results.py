@@ -1,7 +1,7 @@
 """The results of the acceptance checks of `mesosctl verify`, and functions that summarize them.
 
-The JSON output keeps the words of the first release, and so do these fields and values: a check is a "promise", which
-is "held" if it passes and "broken" if it fails.
+Some fields and values have unusual names: a check is a "promise", which is "held" if it passes and "broken" if it
+fails. These names appear in the JSON output, so they cannot be changed without breaking users' scripts.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class CheckOutcome:
     test: str
     """The name of the test function."""
     promise: str
-    """The condition that is checked."""
+    """A sentence that states the condition that is checked."""
     status: str
     """`held`, `broken`, or `not-applicable` if the host has nothing to check."""
     message: str
@@ -42,6 +42,7 @@ class Omission:
     """What was not checked: a chapter of the install guide, the managed files, or a user's own test or module."""
 
     chapter: str
+    """The title of what was not checked."""
     reason: str
     hosts: tuple[str, ...] = ()
     """The hosts on which it was not checked. Empty if it was not checked anywhere."""
@@ -69,7 +70,7 @@ def count_by_status(results: Sequence[VerifyResult]) -> dict[str, int]:
 def has_shipped_check_failed(results: Sequence[VerifyResult]) -> bool:
     """Return whether one of mesosctl's own checks has failed, as opposed to a test that the user has written.
 
-    The two are told apart by `details`, which only the failures of a user's tests have.
+    Only the failures of a user's tests have `details`, so a failure without them belongs to mesosctl's own checks.
     """
     return any(outcome.status == FAILED and not outcome.details for outcome in list_outcomes(results))
 

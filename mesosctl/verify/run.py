@@ -1,13 +1,13 @@
 """Runs the acceptance checks of `mesosctl verify` on the hosts of an inventory, with pytest.
 
-The tests are the *shipped* checks in the folder `suite/`, and any tests of the user's own that `--suite` adds. Each
-test runs for one *place*: a host, identified by its name, or the whole cluster (`WHOLE_CLUSTER`).
+The tests are the *shipped* checks in the folder `suite/`, plus the user's own tests from `--suite`. Each test runs for
+one *place*. A place is the name of a host, or `WHOLE_CLUSTER` for a test of the cluster as a whole.
 
-The tests are collected once for all hosts. The tests of each place then run in a forked copy of the collecting process,
-because pytest keeps its state in the process.
+The tests are collected once for all places. pytest keeps its state in the process, so it cannot run tests in parallel
+threads. The tests of each place therefore run in a forked copy of the collecting process.
 
-`Plugin` inherits its fixtures from `Fixtures`, along with the attributes for the cluster, the selected hosts
-(`_nodes`), the SSH transport and the comparisons of the files that mesosctl manages.
+The base class `Fixtures` provides the fixtures. It also defines the attributes `_cluster`, `_nodes` (the selected
+hosts), `_role`, `_transport` (for SSH) and `_file_comparisons`.
 """
 
 from __future__ import annotations
@@ -44,8 +44,8 @@ PLAIN_OPTIONS = ("-p", "no:cacheprovider", "-p", "no:doctest", "--capture=no", "
 EXPLANATION_OPTIONS = ("--tb=short", "-o", "verbosity_assertions=2")
 """Options for how pytest explains a failure.
 
-The long traceback style would print every argument of a test, and so the whole cluster. pytest must not shorten values,
-because a secret can only be masked if it is complete.
+The short traceback style is used because the long style prints every argument of a test, including the whole `Cluster`
+object. The verbosity keeps pytest from shortening values, because only a complete secret is reliably masked.
 """
 HOSTS_PER_CPU = 4
 """How many hosts are checked at the same time for each CPU. Most of a check's time is spent waiting for the network."""
@@ -104,7 +104,7 @@ def run(
     if status is pytest.ExitCode.USAGE_ERROR:
         message = pytest_stderr.getvalue().strip().removeprefix("ERROR: ")
         # pytest reads the `-k` expression only after collecting. So an error after collecting is about the expression,
-        # and an earlier one is about the user's folder.
+        # and an error before that is about the user's folder.
         if plugin.has_collected:
             raise UsageError(message, fix="use words joined by and, or, not")
         fix = "correct that file, or choose another folder"
@@ -118,9 +118,10 @@ def run(
 
 
 def _refuse_tests_of_mesosctl(folder: Path) -> None:
-    """Raise UsageError if `folder` is a clone of mesosctl, or the `tests` folder of one.
+    """Raise UsageError if `folder` is a git clone of mesosctl, or the `tests` folder of such a clone.
 
-    Those tests check no cluster, and some of them start local test clusters (labs).
+    mesosctl's own unit and integration tests do not check the user's cluster, and some of them start local test
+    clusters.
     """
     resolved = folder.resolve()
     clone = resolved.parent if resolved.name == "tests" else resolved
@@ -135,8 +136,8 @@ class Plugin(Fixtures):
     """A pytest plugin that replaces pytest's test loop, and runs the tests of each host in a separate process.
 
     The tests of the whole cluster run last, and only if all hosts are selected. `suite` is the folder of the shipped
-    checks. Up to `parallel` hosts are checked at a time. `tell` is called with each host's result, and finally with the
-    cluster's.
+    checks. Up to `parallel` hosts are checked at a time. The callback `tell` gets each host's result, and finally the
+    result for the whole cluster.
     """
 
     def __init__(
@@ -165,9 +166,7 @@ class Plugin(Fixtures):
         self._selected_checks: set[str] = set()
         """The names of the shipped checks that are to run."""
         self._check_outcomes: list[CheckOutcome] = []
-        """The outcomes of the shipped checks on all hosts. A user's test is not included, even if it has a check's
-        name.
-        """
+        """The outcomes of the shipped checks on all hosts, without the outcomes of the user's tests."""
         self._user_test_omissions: list[Omission] = []
         """The user's modules that skip themselves, and the user's tests that apply to no host."""
 
@@ -183,7 +182,9 @@ class Plugin(Fixtures):
         """The error that stopped this plugin."""
 
     def list_omissions(self) -> list[Omission]:
-        """Return what was not checked, first of the shipped checks and then of the user's tests."""
+        """Return what was not checked. Omissions of shipped checks come first, followed by omissions of the user's
+        tests.
+        """
         compared = self._file_comparisons or ()
         omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
         return [
@@ -225,7 +226,8 @@ class Plugin(Fixtures):
         if self.defects:
             return True
 
-        # pytest has applied `-k` by now, so a test that `-k` excludes is not reported as one that applies to no host.
+        # `session.items` no longer has the tests that `-k` excludes. So those are not wrongly reported as applying to
+        # no host.
         items = []
         for item in session.items:
             if self.is_wanted(item):
@@ -243,7 +245,9 @@ class Plugin(Fixtures):
         return True
 
     def pytest_runtest_makereport(self, call: pytest.CallInfo[None]) -> None:
-        """Record a lost connection, which ends the host's tests. Checks of the whole cluster continue after one."""
+        """Record a lost connection, which ends a host's tests. The checks of the whole cluster continue despite such
+        errors.
+        """
         if self._tested_host_name != WHOLE_CLUSTER and call.excinfo and isinstance(call.excinfo.value, TransportError):
             self._failure = call.excinfo.value
 
@@ -252,7 +256,10 @@ class Plugin(Fixtures):
             self._reports.append(report)
 
     def _record_unmatched(self, item: pytest.Item) -> None:
-        """List a user's test that applies to no host as not checked, unless only `--limit` or `--role` excludes it."""
+        """Record an omission for a user's test that applies to no host.
+
+        Nothing is recorded if the test would apply without the options `--limit` and `--role`.
+        """
         assert isinstance(item, pytest.Function)
         if reason := explain_unmatched(item, self._cluster):
             self._user_test_omissions.append(Omission(f"{self._format_path(item.path)}::{item.originalname}", reason))
@@ -265,9 +272,9 @@ class Plugin(Fixtures):
         return str(path)
 
     def _require_tests_in(self, folder: Path, selected: Sequence[pytest.Item]) -> None:
-        """Raise MesosctlError if a folder has no tests, or if none of them is `selected`.
+        """Raise MesosctlError if a folder has no tests, or if none of its tests is `selected`.
 
-        The latter is no error if `--role`, `-k` or `--limit` narrows the run.
+        If `--role`, `-k` or `--limit` narrows the run, it is no error that none is selected.
         """
         resolved = folder.resolve()
         if not any(item.path.is_relative_to(resolved) for item in self._collected):
@@ -280,13 +287,14 @@ class Plugin(Fixtures):
             raise MesosctlError(f"--suite {folder}: none of the folder's tests applies to this cluster", fix=fix)
 
     def _run_tests(self, items: Sequence[pytest.Item]) -> None:
-        """Run the tests of all hosts in parallel, and then those of the whole cluster."""
+        """Run the tests of all hosts in parallel, and then the tests of the whole cluster."""
         items_by_place: dict[str, list[pytest.Item]] = {}
         for item in items:
             items_by_place.setdefault(get_tested_host_name(item), []).append(item)
         hosts = [place for place in items_by_place if place != WHOLE_CLUSTER]
 
-        # One dry run compares the managed files of all hosts, so it runs before their processes are forked.
+        # The files that mesosctl manages are compared for all hosts in a single dry run. Do that before forking, so
+        # that each host's process inherits the results.
         checks = [item for item in items if isinstance(item, pytest.Function) and self._is_shipped(item)]
         self._selected_checks = {item.originalname for item in checks}
         compared = [
@@ -316,7 +324,7 @@ class Plugin(Fixtures):
     def _check_place(self, place: str, items: Sequence[pytest.Item]) -> tuple[VerifyResult, list[CheckOutcome]]:
         """Run the tests of one host, or of the whole cluster. This is called in a forked process.
 
-        Returns the result, and a list of only those outcomes that belong to shipped checks.
+        Returns the result with all outcomes, and a separate list with only the outcomes of shipped checks.
         """
         self._tested_host_name = place
         outcomes, check_outcomes = [], []

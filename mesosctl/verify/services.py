@@ -1,8 +1,10 @@
 """Assertions about a service on a host, shared by the acceptance checks of `mesosctl verify`.
 
 They check that the service runs, starts at boot, is restarted after it exits, and may open enough files. They work with
-systemd and with init scripts. An assertion's message appears in the report next to the check's title, so "it" in a
-message is the service.
+systemd and with init scripts.
+
+The report prints an assertion's message after the check's title, which names the service. That is why the messages call
+the service "it".
 """
 
 from __future__ import annotations
