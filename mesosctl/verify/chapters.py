@@ -125,8 +125,8 @@ def list_omissions(
         if outcome.test == MANAGED_FILES_TEST and outcome.status == NOT_APPLICABLE:
             hosts_by_reason.setdefault(outcome.message, []).append(outcome.host)
 
-    reached = {outcome.host for outcome in outcomes if outcome.test == MANAGED_FILES_TEST}
-    if reached and (unreached := set(compared) - reached):
+    hosts_with_outcome = {outcome.host for outcome in outcomes if outcome.test == MANAGED_FILES_TEST}
+    if hosts_with_outcome and (unreached := set(compared) - hosts_with_outcome):
         hosts_by_reason["the host could not be reached"] = list(unreached)
 
     order = {host.name: position for position, host in enumerate(cluster.hosts)}
@@ -134,7 +134,7 @@ def list_omissions(
         omissions.append(Omission(MANAGED_FILES, reason, tuple(sorted(hosts, key=order.__getitem__))))
 
     # If the comparison ran on no host at all, one omission without hosts says so.
-    if not reached:
+    if not hosts_with_outcome:
         omissions.append(
             Omission(MANAGED_FILES, UNREACHED_REASON if MANAGED_FILES_TEST in selected else DESELECTED_REASON)
         )

@@ -187,10 +187,8 @@ class Plugin(Fixtures):
         """
         compared = self._file_comparisons or ()
         omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
-        return [
-            *omissions,
-            *dict.fromkeys(self._user_test_omissions),
-        ]  # the cases of a parametrized test are listed once
+        # All cases of a parametrized test give the same omission, so drop the duplicates.
+        return [*omissions, *dict.fromkeys(self._user_test_omissions)]
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(
