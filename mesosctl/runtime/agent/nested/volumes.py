@@ -1,8 +1,10 @@
 """Sets up the volumes of a nested container as symbolic links in its sandbox.
 
-A volume is a directory of the host, a directory in the container's own sandbox or its parent's (SANDBOX_PATH), or a
-file with a secret. Links take the place of mounts, as with the posix launcher of Apache Mesos, because the container
-has no mount namespace of its own. A volume's `container_path` must therefore be relative to the sandbox.
+A volume can be a directory of the host, or a file with a secret. It can also be a directory in the sandbox of the
+container or of its parent (the type SANDBOX_PATH).
+
+A nested container has no mount namespace of its own, so links are used instead of mounts. A volume's `container_path`
+must therefore be relative to the sandbox. The posix launcher of Apache Mesos works the same way.
 """
 
 from __future__ import annotations
@@ -30,13 +32,16 @@ def make_volumes(
 ) -> None:
     """Create a link in `sandbox` for each volume in `info`.
 
-    `trusted_root` is an ancestor directory of the sandbox that no task can replace. `parent` is the parent container's
-    sandbox. `secrets` maps the `container_path` of each secret volume to its file (see `SecretFiles.write`). Raises
-    ValueError, LookupError and OSError.
+    `trusted_root` is a directory above the sandbox that no task can replace. `parent` is the parent container's
+    sandbox. `owner` is the user who will own any directories that are created. `secrets` maps the `container_path` of
+    each secret volume to the file that holds the secret.
+
+    Raises ValueError, LookupError and OSError.
     """
     if info.type is ContainerInfo.Type.DOCKER:
         raise ValueError("A nested container cannot be of type DOCKER")
-    # Refuse the fields that are not implemented for a nested container, such as that of a pod's task.
+    # Refuse the fields that are not implemented for nested containers. The tasks of a pod run in nested containers, so
+    # the same list of fields applies.
     if problem := describe_unsupported_field(info, Place.POD, "container"):
         raise ValueError(problem)
 
@@ -46,16 +51,18 @@ def make_volumes(
 
 
 def _link_volume(volume: Volume, target: Path, trusted_root: str, sandbox: Path, owner: str | None) -> None:
-    """Link the volume's `container_path` to `target`, which is created as a directory if it is missing."""
+    """Create a link at the volume's `container_path` that points to `target`.
+
+    If `target` does not exist, it is created as a directory.
+    """
     link = sandbox / _require_within_sandbox(volume.container_path)
     if not target.exists():
         # `directory_within` creates the directory, and makes `owner` its owner.
         with directory_within(trusted_root, target, owner):
             pass
     if link != target:
-        # The target may be a link itself, for example from the parent's sandbox to a persistent volume. The new link
-        # then points directly to the persistent volume, because only the parent's user can pass through the parent's
-        # sandbox.
+        # The target may itself be a link, for example from the parent's sandbox to a persistent volume. In that case,
+        # point directly to the volume. The container's user may not be allowed to pass through the parent's sandbox.
         link_within(trusted_root, link, target.resolve() if target.is_symlink() else target)
 
 

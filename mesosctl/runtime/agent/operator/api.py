@@ -37,11 +37,11 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     **reads.FUNCTIONS,
     **nested.FUNCTIONS,
 }
-"""The handler for each type of call: those that masters have too, and those of this package's other modules."""
+"""The handler for each type of ordinary call. `common_functions` adds the calls that agents share with masters."""
 STREAMING: Mapping[Call.Type, Streaming] = {**nested.STREAMING}
 """The handlers of calls whose request or response is a stream. No other call may be streamed."""
 EXECUTOR_CALLS = {*nested.FUNCTIONS, *nested.STREAMING}
-"""The calls that executors may make with their tokens. All of them concern nested containers."""
+"""The only calls that an executor may make. All of them concern nested containers."""
 _CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
 
 
@@ -60,6 +60,7 @@ class AgentOperatorApi:
         Raises Refusal, which the server turns into an HTTP error.
         """
         headers = request.headers
+        # Work out the encodings (JSON, protobuf or a RecordIO stream) of the request and of the response.
         media = agent_media(
             headers.get(hdrs.CONTENT_TYPE),
             headers.get("Message-Content-Type"),
@@ -71,19 +72,20 @@ class AgentOperatorApi:
         if call is None:
             raise Refusal(400, "Received EOF while reading request body")
 
-        # Put the call into the request's entry of the audit log, and refuse it if the caller lacks the permission.
+        # `admit_call` notes the call in the audit log, and raises Refusal if the caller may not make it.
         admit_call(request, call, call.type)
         if problem := find_call_problem(call, call.type, _CALLS_WITH_OPTIONAL_ARGUMENTS):
             raise Refusal(400, f"Failed to validate agent::Call: {problem}")
 
         context = self._context.copy_for_request(request)
-        # Only the token of an executor has a container id.
+        # An executor authenticates with a token that contains its container's id. Other callers have no container id.
         is_executor = bool(context.caller and context.caller.container_id)
         if is_executor and call.type not in EXECUTOR_CALLS:
             raise Refusal(403, "403 Forbidden.")
         if call.type in EXECUTOR_CALLS and (is_executor or context.caller is None):
-            # The default executor makes these calls for every check of a task, and without a token if authentication is
-            # off. So tell the audit log that they are not changes, and it records them only if they are refused.
+            # The default executor makes these calls for every health check of a task, which would flood the audit log.
+            # If authentication is off, it makes them anonymously. So mark the calls as not being changes. The audit log
+            # then records them only if they are refused.
             amend_audit_entry(request, changes=False)
 
         streaming_handler = STREAMING.get(call.type) if call.type else None

@@ -30,25 +30,26 @@ class AgentContext:
 
     agent: Agent
     flags: Mapping[str, str]
-    """What `/flags` shows."""
+    """The agent's command-line flags, as `/flags` shows them."""
     metrics: Callable[[], Awaitable[Mapping[str, float]]]
-    """What `/metrics/snapshot` shows."""
+    """A function that returns the agent's metrics, as `/metrics/snapshot` shows them."""
     log_level: LogLevel
     files: Files
     clock: Clock
     nested: NestedContainers
+    """The nested and standalone containers that clients have launched through this API."""
     usage: Usage
     """A function that reads the resource usage of executors' containers."""
     docker_sessions: DockerSessions | None = None
-    """None if the Docker containerizer is not enabled."""
+    """The extra commands that clients run in Docker containers. None if the Docker containerizer is not enabled."""
     permit: Permit = ANYTHING
-    """What the caller may do. The default allows everything, and `copy_for_request` replaces it."""
+    """What the caller may do. By default everything is allowed; `copy_for_request` sets the real permissions."""
     caller: Principal | None = None
     """The authenticated user or executor. None if the request is not authenticated."""
 
     @property
     def visible(self) -> Agent:
-        """The part of the agent that the caller may see."""
+        """A view of the agent that contains only the frameworks, executors and tasks that the caller may see."""
         return make_authorized_view(self.agent, self.permit)
 
     def copy_for_request(self, request: web.Request) -> AgentContext:
@@ -64,15 +65,16 @@ class Exchange:
     media: AgentMedia
     """The encodings (JSON, protobuf or RecordIO) of the request and of the response."""
     rest: AsyncIterator[Call]
-    """The calls that follow the first one. Empty if the request is not a stream."""
+    """The further `Call` messages of a streamed request, after the first. Empty if the request is not a stream."""
 
 
 Answer = Response | int
 """What a handler returns: a response message, or the HTTP status (200, 202) of an empty response."""
 Function = Callable[[AgentContext, Call], Answer | Awaitable[Answer]]
-"""The handler of an ordinary call. It raises Refusal for an HTTP error.
+"""The handler of an ordinary call. It raises Refusal to answer with an HTTP error.
 
-The call has been validated, so the field with its arguments is set, unless this type of call has no arguments.
+The handler gets a validated call. For example, in a call of the type KILL_CONTAINER, the field `kill_container` is
+certain to be set.
 """
 Streaming = Callable[[AgentContext, Call, Exchange], Awaitable[web.StreamResponse]]
 """The handler of a call whose request or response is a stream."""

@@ -1,12 +1,12 @@
 """Handles the calls of the agent's operator API that launch, wait for, kill, remove and attach to containers.
 
 A nested container runs within another container, and a standalone container has no parent. A session is a nested
-container that lasts only as long as its client stays connected, as for `mesos task exec`. A container's "switchboard"
-relays its input and output to the clients that attach to it.
+container that lasts only as long as its client stays connected; `mesos task exec` starts sessions. A container's
+"switchboard" relays its input and output to the clients that attach to the container.
 
-The handlers check the caller's permissions, leave the work to `agent/nested/`, and turn its errors into HTTP errors
-(`Refusal`). A handler that returns a number answers with that HTTP status and no body. The tables at the end of the
-file map call types to handlers.
+The handlers check the caller's permissions, and leave the actual work to the package `agent/nested/`. A handler raises
+`Refusal` to answer with an HTTP error. If it returns a number, the answer has that HTTP status and no body. The tables
+at the end of the file map call types to handlers.
 """
 
 from __future__ import annotations
@@ -58,11 +58,13 @@ async def _handle_launch(context: AgentContext, call: Call) -> Answer:
 async def _start_container(context: AgentContext, launch: LaunchCall | None, *, session: bool = False) -> bool:
     """Check the caller's permissions and start a container. Return False if it already exists. Raises Refusal."""
     assert launch is not None
+    # `action` names the entry of Mesos' access control lists (ACLs) that must allow the launch.
     action = "launch_nested_container_sessions" if session else "launch_nested_containers"
     check_launch(context.agent, context.permit, context.caller, launch.container_id, launch.command, action)
 
     command, container = launch.command or CommandInfo(), launch.container
-    # A caller who is not an administrator may enter only certain tasks, and only as the task's own user.
+    # A caller who is not an administrator (`is_limited`) may run commands only in certain tasks, and only as the task's
+    # own user.
     if context.permit.is_limited:
         user = context.nested.user_in(launch.container_id)
         check_access_to_task(context.agent, context.permit, launch.container_id, user)
@@ -82,9 +84,9 @@ async def _start_container(context: AgentContext, launch: LaunchCall | None, *, 
 
 
 def _find_docker_sessions(context: AgentContext, container_id: ContainerID) -> DockerSessions | None:
-    """Return the agent's `DockerSessions` if a session with this id would run in a Docker container, else None.
+    """Return the agent's `DockerSessions` if a session with this id belongs in a Docker container. Otherwise None.
 
-    Raises LaunchError if it would, but the agent has no Docker containerizer.
+    Raises LaunchError if the session belongs in a Docker container, but the agent has no Docker containerizer.
     """
     framework_and_executor = context.agent.registry.find_container(root_of(container_id).value)
     if container_id.parent is None or framework_and_executor is None:
@@ -99,13 +101,19 @@ def _find_docker_sessions(context: AgentContext, container_id: ContainerID) -> D
 
 
 def _find_manager(context: AgentContext, container_id: ContainerID) -> NestedContainers | DockerSessions:
-    """Return `DockerSessions` if the container is a session in a Docker container, and otherwise `NestedContainers`."""
+    """Return the object that manages a container.
+
+    That is `DockerSessions` for a session in a Docker container, and `NestedContainers` for any other container.
+    """
     docker = context.docker_sessions
     return docker if docker and docker.has(container_id) else context.nested
 
 
 def _get_own_limits(launch: LaunchCall) -> Holding | None:
-    """Return the resource limits for a new container, or None if it shares its parent's. Raises ResourcesError."""
+    """Return the resource limits for a new container, or None if it shares the limits of its parent.
+
+    Raises ResourcesError.
+    """
     linux = launch.container.linux_info if launch.container else None
     if not isinstance(launch, Call.LaunchContainer) or linux is None or linux.share_cgroups:
         return None
@@ -154,7 +162,7 @@ def _handle_remove(context: AgentContext, call: Call) -> Answer:
 
 
 async def _handle_session(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
-    """Start a session, stream its output to the client, and kill it when the client disconnects."""
+    """Start a session, and stream its output to the client. The session is killed when the client disconnects."""
     launch = call.launch_nested_container_session
     assert launch is not None
     # Record the app and the container in the request's audit entry.
@@ -180,7 +188,8 @@ async def _handle_attach_output(context: AgentContext, call: Call, exchange: Exc
 async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
     """Copy the client's stream to a container's input, until the stream ends or the container exits.
 
-    The first call of the stream identifies the container. Only one client may be attached to the input at a time.
+    The request's body is a stream of `Call` messages. The first, `call`, identifies the container, and the others carry
+    the input. Only one client may be attached to the input at a time.
     """
     attach = call.attach_container_input
     assert attach is not None
@@ -194,7 +203,8 @@ async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exch
     if switchboard.input_taken:
         raise Refusal(409, "Multiple input connections are not allowed")
     switchboard.input_taken = True
-    # Write the audit entry now, because the stream may stay open for long.
+    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for
+    # long.
     log_now(exchange.request)
 
     reading = asyncio.create_task(_read_input(switchboard, exchange))
@@ -231,9 +241,9 @@ async def _read_input(switchboard: AttachableIO, exchange: Exchange) -> None:
 
 
 def _authorize(context: AgentContext, container_id: ContainerID, action: str, standalone: str | None = None) -> None:
-    """Raise Refusal (403) unless the caller may perform the ACL action `action` on a container.
+    """Raise Refusal (403) unless the access control lists allow the caller to perform `action` on a container.
 
-    For a standalone container, the action `standalone` is checked instead, if it is given.
+    For a standalone container, `standalone_action` is checked instead, if it is given.
     """
     check_container(context.agent, context.permit, context.caller, container_id, action, standalone)
     # A caller who is not an administrator must also be allowed to run commands in the container's task.
@@ -244,9 +254,9 @@ def _authorize(context: AgentContext, container_id: ContainerID, action: str, st
 def _find_attachable(
     context: AgentContext, container_id: ContainerID
 ) -> tuple[AttachableIO, asyncio.Future[int | None]]:
-    """Return the input and output of a container, and a future that resolves when it exits.
+    """Return a container's switchboard, and a future that resolves when the container exits.
 
-    Raises Refusal if the container does not exist or cannot be attached to.
+    Raises Refusal if the container does not exist, or if clients cannot attach to it.
     """
     if (docker := context.docker_sessions) and docker.has(container_id):
         session = docker.find(container_id)
@@ -262,9 +272,13 @@ def _find_attachable(
 
 
 async def _send_output(context: AgentContext, container_id: ContainerID, exchange: Exchange) -> web.StreamResponse:
-    """Stream a container's output as RecordIO records, with heartbeats, until it exits or the client disconnects."""
+    """Stream a container's output to the client, until the container exits or the client disconnects.
+
+    The response consists of RecordIO records, with heartbeats in between.
+    """
     switchboard, _ = _find_attachable(context, container_id)
-    # Write the audit entry now, because the stream may stay open for long.
+    # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for
+    # long.
     log_now(exchange.request)
 
     media = exchange.media

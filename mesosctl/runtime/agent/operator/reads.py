@@ -1,8 +1,8 @@
 """Handles the read-only calls of the agent's operator API: GET_STATE, GET_TASKS, GET_CONTAINERS and so on.
 
 The handlers convert the agent's records of frameworks, executors and tasks into the response messages of Mesos. A
-response lists only what the caller is allowed to see: `context.visible` is the agent with everything else hidden.
-`FUNCTIONS`, at the end, maps call types to handlers.
+response lists only what the caller is allowed to see. For that, the handlers read `context.visible`, a view of the
+agent that hides everything else. The table at the end of the file maps call types to handlers.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def get_agent(context: AgentContext, call: Call) -> Response:
 
 
 def get_operations(context: AgentContext, call: Call) -> Response:
-    """Return an empty list, because this agent completes each operation as soon as it arrives."""
+    """Return an empty list. This agent completes each operation, such as a reservation, as soon as it arrives."""
     return Response(type=_Type.GET_OPERATIONS, get_operations=CommonResponse.GetOperations())
 
 
@@ -64,7 +64,10 @@ def get_resource_providers(context: AgentContext, call: Call) -> Response:
 
 
 async def get_containers(context: AgentContext, call: Call) -> Response:
-    """List the executors' containers with their resource usage, and on request the nested and standalone ones."""
+    """List the executors' containers with their resource usage.
+
+    If the call asks for nested or standalone containers, they are listed too.
+    """
     options = call.get_containers or Call.GetContainers()
     visible_executors = list(_iter_visible_executors(context))
     statistics = await collect_statistics(visible_executors, context.usage)
@@ -87,7 +90,7 @@ async def _list_nested_containers(context: AgentContext, options: Call.GetContai
 
     now = context.clock.now()
     usage_by_pid = await asyncio.to_thread(read_process_usage, [nested.pid for nested in containers])
-    # A container whose process has exited meanwhile gets empty statistics. All get the same timestamp.
+    # A container whose process has exited meanwhile gets empty statistics. All statistics get the timestamp `now`.
     return [
         _Container(
             container_id=nested.id,
@@ -152,9 +155,10 @@ def _build_executors(agent: Agent) -> Response.GetExecutors:
 
 
 def _build_tasks(agent: Agent) -> Response.GetTasks:
-    """Return the agent's tasks, grouped by stage. Only live executors contribute queued and launched tasks.
+    """Return the agent's tasks, grouped into queued, launched, terminated and completed tasks.
 
-    A task is "terminated" once it has exited, and "completed" once its last status update has been acknowledged.
+    A task is "terminated" once it has exited, and "completed" once its last status update has been acknowledged. Queued
+    and launched tasks are listed only if their executor is still alive.
     """
     live_executors = list(_iter_live_executors(agent))
     all_executors = [*_iter_live_executors(agent), *_iter_terminated_executors(agent)]

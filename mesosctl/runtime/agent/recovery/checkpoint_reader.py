@@ -1,15 +1,17 @@
-"""Reads the checkpoints that the agent wrote before it restarted, and rebuilds the task registry from them.
+"""Reads the checkpoints that the agent wrote before it restarted, and rebuilds its task registry from them.
 
-The checkpoints are files in `work_dir/meta`; `agent/checkpoint.py` describes their layout. The previous agent process
-may have been killed at any moment, but it recorded every action in its journal before carrying it out. So each run
-(one container of an executor) is found in one of three states:
+The checkpoints are files in `work_dir/meta`; `agent/checkpoint.py` describes their layout. "The previous agent" is the
+process that wrote them, and it may have been killed at any moment. But before it carried out an action, it appended the
+action to a journal file. The checkpoints are brought up to date from that journal before they are read.
 
-    without a pid    the agent had decided to launch it; its process may or may not exist
-    with a pid       it was started, and may have exited since
-    completed        it has a sentinel file, and is read only for the list of completed tasks
+A "run" is one container of an executor. Each run is found in one of three states:
+
+    without a pid    the agent had decided to launch the run; its process may or may not exist
+    with a pid       the run was started, and may have exited since
+    completed        an empty file (`SENTINEL`) marks the run as over; it is read only to list its completed tasks
 
 A task's state is derived from its status updates. Updates that were never acknowledged are sent again, so a framework
-may get an update twice, but never misses one.
+may get an update twice, but never misses an update.
 """
 
 from __future__ import annotations
@@ -65,7 +67,7 @@ class RecoveryError(Exception):
 
 @dataclass
 class RecoveredTask:
-    """A checkpointed task, with its status updates and the uuids of those that were acknowledged."""
+    """A checkpointed task. `acknowledged` has the uuids of the status updates that the framework has acknowledged."""
 
     info: TaskInfo
     statuses: list[TaskStatus] = field(default_factory=list)
@@ -81,13 +83,15 @@ class RecoveredRun:
     run: RunInfo
     """The container's sandbox directory, user and launch time."""
     forked: Forked | None
-    """The executor's process. None if no pid was checkpointed."""
+    """The pid and start time of the executor's process. None if no pid was checkpointed."""
     completed: bool
     tasks: list[RecoveredTask]
     changed: float
-    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, this is its end."""
+    """When the run's checkpoint last changed, in seconds since the epoch. For a completed run, this is when it
+    ended.
+    """
     address: ExecutorAddress | None = None
-    """Where to reach an executor that uses the libmesos driver. None for one that uses the HTTP API."""
+    """The address of an executor that uses the libmesos driver. None if the executor uses the HTTP API."""
 
 
 @dataclass
@@ -101,14 +105,17 @@ class RecoveredState:
     """Everything that was read from the previous agent's checkpoints."""
 
     info: AgentInfo | None
-    """The previous agent's registration. None if there was none, or if this agent must register as a new one."""
+    """The id and description with which the previous agent registered at the master.
+
+    None if no agent has registered yet, or if this agent must register with a new id.
+    """
     frameworks: list[RecoveredFramework]
     resources: tuple[Resource, ...]
     """The checkpointed reservations and persistent volumes."""
     rebooted: bool
     """Whether the host has been rebooted since the previous agent started. If so, no executor is running any more."""
     starts: int = 0
-    """How often an agent has started on this work directory before."""
+    """How many times an agent has started on this work directory before."""
     errors: int = 0
     """How many checkpoints could not be read."""
 
@@ -116,18 +123,20 @@ class RecoveredState:
 def read_checkpoints(
     work_dir: str, *, strict: bool, boot_id: str | None = None, completed: int | None = None
 ) -> RecoveredState:
-    """Read the checkpoints in a work directory, and record this start of the agent and the host's boot id.
+    """Read the checkpoints in a work directory. Also record this start of the agent, and the host's boot id.
 
-    With `strict`, an unreadable checkpoint raises RecoveryError; otherwise it is skipped with a warning. `completed`
-    limits how many of each framework's newest completed runs are read, since there may be thousands. None reads all.
+    With `strict`, an unreadable checkpoint raises RecoveryError; otherwise it is skipped with a warning. `completed` is
+    the maximum number of completed runs to read for each framework, because there may be thousands. The newest are
+    read, and None means all.
 
-    Also raises OSError. If the data have an unknown format, UnknownFormatError is raised before anything is changed.
+    Raises UnknownFormatError, before anything is changed, if the checkpoints have an unknown format. Also raises
+    OSError.
     """
     meta = Path(work_dir, META)
     reader = _CheckpointReader(meta, strict, completed)
 
-    # The file that counts starts also holds the format version. It is read first, so that data written by a later
-    # release of the agent are refused without being touched.
+    # The file that counts starts also holds the version of the format. That file is read first, so that the checkpoints
+    # of a newer release of the agent are refused without being touched.
     starts = reader.read_start_count()
 
     boot_id = boot_id or _BOOT_ID.read_text().strip()
@@ -136,16 +145,18 @@ def read_checkpoints(
     rebooted = previous_boot_id != boot_id
     write_durably(meta / STARTS, b"%d" % (starts + 1))
 
-    # `LATEST` is a symbolic link to the folder of the previous agent's id.
+    # `LATEST` is a symbolic link to the folder that is named after the previous agent's id.
     agent_folder = meta / LATEST
-    # The checkpoint files lag behind the journal. Without a replay, the newest tasks would be unknown and get killed.
+    # The checkpoint files lag behind the journal, so apply the journal to them. Otherwise the newest tasks would be
+    # unknown, and would be killed.
     if agent_folder.exists():
         try:
             replay_journal(agent_folder.resolve())
         except JournalError as error:
             reader.report_unreadable(str(error))
 
-    # The boot id is written last. If this start fails before this point, the next start still detects the reboot.
+    # The boot id is written only now. If this start fails earlier, the old boot id remains, and the next start still
+    # detects the reboot.
     if rebooted or not boot_id_file.exists():
         if rebooted:
             log.info("This host was rebooted: its previous tasks are gone")
@@ -163,15 +174,15 @@ def read_checkpoints(
 
 
 def forget_agent_id(work_dir: str) -> None:
-    """Make the next agent on this work directory register as a new one."""
+    """Make the next agent on this work directory register with a new id."""
     Path(work_dir, META, LATEST).unlink(missing_ok=True)
 
 
 def restore_registry(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
     """Put the recovered frameworks, executors, tasks and unacknowledged updates into the task registry.
 
-    Return each executor that had not completed, with its framework. This does not check whether their containers are
-    still running.
+    Returns each executor that had not completed, together with its framework. This function does not check whether the
+    executors' containers are still running.
     """
     executors = []
     for framework in recovered.frameworks:
@@ -229,9 +240,10 @@ class _UnreadableError(Exception):
 
 
 class _CheckpointReader:
-    """Reads the files below `meta`. An unreadable one raises RecoveryError if `strict`, and is counted otherwise.
+    """Reads the checkpoint files below the folder `meta`.
 
-    `completed` is the number of completed runs to read for each framework, or None for all.
+    With `strict`, an unreadable file raises RecoveryError. Otherwise it is skipped, and counted in `errors`.
+    `completed` is the maximum number of completed runs to read for each framework, or None for all.
     """
 
     def __init__(self, meta: Path, strict: bool, completed: int | None) -> None:
@@ -254,7 +266,7 @@ class _CheckpointReader:
         log.warning("Skipping an unreadable checkpoint: %s", problem)
 
     def read_start_count(self) -> int:
-        """Return how often an agent has started in this work directory. Raises UnknownFormatError."""
+        """Return how many times an agent has started in this work directory. Raises UnknownFormatError."""
         path = self._meta / STARTS
         try:
             return read_counter(path.read_bytes(), str(path)) if path.exists() else 0
@@ -280,7 +292,7 @@ class _CheckpointReader:
             yield RecoveredFramework(info, list(self._read_runs(framework_folder)))
 
     def _read_runs(self, framework_folder: Path) -> Iterator[RecoveredRun]:
-        """Yield all of a framework's runs that have not completed, and then the newest of the completed ones."""
+        """Yield all of a framework's unfinished runs, and then its newest completed runs, up to the limit."""
         live: list[Path] = []
         ended: list[tuple[float, Path]] = []
         for executor_folder in _list_subfolders(framework_folder / "executors"):
@@ -351,7 +363,8 @@ def _decode(path: Path, type_: type[T]) -> T:
 def _read_updates(path: Path) -> list[Update | Acknowledgement]:
     """Return the records in a `task.updates` file.
 
-    An incomplete last line is cut off the file. It was never written durably, so nothing depends on it.
+    If the last line is incomplete, it is removed from the file. Nothing is lost, because the agent acts on a record
+    only after writing it completely.
     """
     decoder = msgspec.json.Decoder(Update | Acknowledgement)
     if not path.exists():
@@ -359,7 +372,7 @@ def _read_updates(path: Path) -> list[Update | Acknowledgement]:
 
     content = path.read_bytes()
     complete_length = content.rfind(b"\n") + 1
-    # Otherwise the next record would be appended to the incomplete line, and make the file unreadable.
+    # If an incomplete line stayed, the next record would be appended to it, and would make the file unreadable.
     if complete_length < len(content):
         log.warning("%s: the last record is truncated", path)
         with path.open("r+b") as file:

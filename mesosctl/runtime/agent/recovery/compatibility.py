@@ -4,10 +4,11 @@ The flag `--reconfiguration_policy` decides:
 
     equal       nothing may change
     additive    resources and attributes may be added, but nothing may be taken away
-    any         every change is allowed (the default, which Apache Mesos does not have)
+    any         every change is allowed; this is the default, and does not exist in Apache Mesos
 
-`equal` and `additive` work as in Apache Mesos (src/slave/compatibility.cpp), except for resources that the agent
-detects by itself. In Mesos, a resized disk keeps an agent from starting. Here the agent keeps the previous amount.
+`equal` and `additive` work as in Apache Mesos (src/slave/compatibility.cpp), with one exception. The agent detects some
+resources by itself, such as the size of its disk. If a detected amount changes, Apache Mesos refuses to start, whereas
+this agent goes on with the previous amount (see `keep_detected_resources`).
 """
 
 from __future__ import annotations
@@ -32,9 +33,10 @@ def keep_detected_resources(
 ) -> AgentInfo:
     """Return `current` with the auto-detected resources set back to their amounts in `previous`.
 
-    A resource is auto-detected if `resources_flag`, the value of `--resources`, does not list it. The previous amounts
-    are kept because running tasks may be using them, even if the host has changed since. With the policy `additive`, a
-    resource that has grown gets its new amount.
+    `previous` and `current` describe the agent before and after its restart. A resource is auto-detected if
+    `resources_flag`, the value of `--resources`, does not list it. The previous amounts are kept because running tasks
+    may be using them. The exception is the policy `additive`, under which a resource that has grown gets its new
+    amount.
     """
     previous_resources, current_resources = (
         Resources.from_messages(previous.resources),
@@ -69,7 +71,7 @@ def keep_detected_resources(
 
 
 def find_incompatibility(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
-    """Return why `policy` forbids the change from `previous` to `current`, or None if it is allowed.
+    """Return why `policy` forbids the change from `previous` to `current`, or None if the change is allowed.
 
     The agent ids are not compared.
     """
@@ -151,13 +153,15 @@ def _describe_decrease(name: str, before: Amount, now: Amount) -> str:
 
 
 def _check_attribute(before: Attribute, now: Attribute | None) -> str | None:
-    """Return how an attribute was removed or changed, or None if it is unchanged or its ranges have only grown."""
+    """Return a message if an attribute was removed or changed, or else None. Ranges that have only grown are
+    allowed.
+    """
     if now is None:
         return f"Couldn't find attribute {_to_json(before)}"
     if now.type is not before.type:
         return f"Type of attribute '{before.name}' changed from {before.type} to {now.type}"
     if before.type is Value.Type.RANGES and before.ranges and now.ranges:
-        # As for sets, `>=` means "contains".
+        # For ranges, as for Python's sets, `>=` means "contains".
         if _to_ranges(now.ranges) >= _to_ranges(before.ranges):
             return None
         return f"Previous value of ranges attribute '{before.name}' not included in current {_to_json(now)}"

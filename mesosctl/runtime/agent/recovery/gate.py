@@ -16,15 +16,17 @@ _OPERATOR_API_PATH = "/api/v1"
 
 
 class RecoveryGate:
-    """Answers requests with 503 until `open` is called, except those for health, version, metrics and the like.
+    """Answers requests with 503 until `open` is called, except requests for health, version, metrics and the like.
 
-    Requests to the operator API (`/api/v1`) are delayed instead. The default executor uses that API to wait for its
-    tasks to exit. An executor that an earlier release of the agent started may still be running, and would mistake a
-    503 for the exit of its task.
+    Requests to the operator API (`/api/v1`) are delayed instead of refused. The default executor uses that API to wait
+    for its tasks to exit, and older versions of that executor mistake a 503 for the exit of a task. Such an executor
+    may still be running, because executors survive an upgrade of the agent.
     """
 
     def __init__(self, prefix: str) -> None:
-        """`prefix`, such as "/slave(1)", may stand before any path. It is ignored when paths are matched."""
+        """Every path is also served below `prefix`, such as "/slave(1)". The prefix is ignored when paths are
+        matched.
+        """
         self._opened = asyncio.Event()
         self._prefix = prefix
 
@@ -40,8 +42,8 @@ class RecoveryGate:
             if self._opened.is_set() or path.startswith(_ALWAYS_OPEN_PATHS):
                 return await handler(request)
 
-            # Executors retry until the gate opens. Tell the audit log that these requests are not changes: the caller
-            # has not been authenticated, and nothing was attempted.
+            # Executors keep retrying until the gate opens, which would flood the audit log. So tell the log that this
+            # request changes nothing. It has not even been authenticated.
             amend_audit_entry(request, changes=False)
             raise Refusal(503, "Agent has not finished recovery")
 

@@ -1,8 +1,9 @@
 """Finds the processes that the agent left running when it restarted, and kills those that belong to no executor.
 
 A process is matched to its executor by its sandbox directory, which is normally in the environment variable
-MESOS_DIRECTORY. Executors that were forked by the fork server (a helper that starts them quickly) are the exception.
-For them, /proc shows the fork server's environment (see proc(5)), so their working directory is used instead.
+MESOS_DIRECTORY. That does not work for executors that were forked by the fork server, a helper that starts executors
+quickly. /proc shows only the environment with which a program was executed, which in their case is the fork server's.
+So their working directory is used instead.
 """
 
 from __future__ import annotations
@@ -23,12 +24,12 @@ log = logging.getLogger(__name__)
 
 
 def fill_in_missing_pids(recovered: RecoveredState) -> None:
-    """Find the pids that are missing from the checkpoints, and set them in `recovered`.
+    """Find the executors' pids that are missing from the checkpoints, and set them in `recovered`.
 
-    A pid is missing if the agent exited right after it started an executor. Such an executor is recognized as the
-    session leader that runs in its sandbox.
+    A pid is missing if the agent exited right after it started an executor, before it could write the pid to disk. The
+    executor's process is then the session leader that runs in the executor's sandbox.
     """
-    # A run is one container of an executor. `run.forked` is its first process, and `run.run` has its sandbox.
+    # A run is one container of an executor. `run.forked` is its first process, and `run.run.directory` is its sandbox.
     runs_without_pid = [
         run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked
     ]
@@ -44,9 +45,9 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
 
 
 def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
-    """Kill all processes in the sandboxes of this work directory, except those of the recovered executors.
+    """Kill all processes in the sandboxes of this work directory, except in `recovered_sandboxes`.
 
-    `adopted` are the sandbox directories of these executors.
+    Those are the sandbox directories of the executors that the agent has taken over after its restart.
     """
     prefix = f"{Path(work_dir, 'slaves')}/"
     kept = set(adopted)

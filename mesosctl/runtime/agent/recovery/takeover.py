@@ -1,7 +1,8 @@
 """Decides whether a starting agent keeps the id and the tasks of the agent that last used its work directory.
 
-The starting agent compares its flags with what the previous agent checkpointed. `--reconfiguration_policy` defines
-which changes are compatible (see `compatibility`). Its default, `any`, accepts nearly every change.
+The starting agent compares its flags with the state that the previous agent stored on disk (its checkpoints). The flag
+`--reconfiguration_policy` defines which changes are compatible (see `compatibility.py`). The default policy, `any`,
+accepts nearly every change.
 
     no previous agent                     register as a new agent
     compatible flags                      keep the id, and also the tasks unless the host was rebooted
@@ -10,10 +11,10 @@ which changes are compatible (see `compatibility`). Its default, `any`, accepts 
 
 Two rules always hold:
 
-- A change of flags that the tasks cannot survive is refused here, before any process is killed. The operator can still
-  start the agent with the previous flags.
-- Reservations and volumes belong to the work directory, not to the agent id. A new agent inherits them, so they are
-  checked against its flags too.
+- If the tasks cannot survive a change of flags, the agent refuses to start before it has killed any process. The
+  operator can then still start the agent with the previous flags.
+- Reservations and volumes belong to the work directory, not to the agent id. An agent with a new id inherits them, so
+  they are checked against its flags too.
 """
 
 from __future__ import annotations
@@ -49,9 +50,11 @@ _ADVICE = (
 def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     """Read the previous agent's checkpoints, check them against the flags, and return the state to recover.
 
-    `info` describes this agent as its flags configure it. In the result, `info` has the previous agent's id, or is None
-    if this agent must register as a new one. Raises RecoveryError if the agent must not start, ValueError for invalid
-    flags, and OSError.
+    The argument `info` describes this agent as its flags configure it. The result's field `info` is the description
+    with which to register, including the previous agent's id. That field is None if the agent must register with a new
+    id.
+
+    Raises RecoveryError if the agent must not start, ValueError for invalid flags, and OSError.
     """
     for name, value, known in (
         ("recover", flags.recover, (RECONNECT, CLEANUP, SHUTDOWN)),
@@ -66,12 +69,14 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework
     )
     if flags.recover != RECONNECT and recovered.info:
-        # This start only shuts the tasks down, which no change of flags should prevent.
+        # This start only shuts the tasks down. Use the previous description, so that changed flags cannot prevent that.
         info = recovered.info
     elif flags.reconfiguration_policy == ANY:
         _require_disks(info, recovered)
         _require_port(info, recovered)
     else:
+        # The stricter policies would refuse a change in a resource that the agent detects itself, such as the disk
+        # size. So such resources keep their previous amounts.
         if recovered.info and not recovered.rebooted:
             info = keep_detected_resources(flags.resources, flags.reconfiguration_policy, recovered.info, info)
         _require_reserved(info, recovered)
@@ -79,8 +84,8 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         return recovered
 
     problem = find_incompatibility(flags.reconfiguration_policy, recovered.info, info)
-    # The reboot has already ended all tasks. Refusing to start would protect nothing, and would keep the host out of
-    # the cluster.
+    # If the host was rebooted, all tasks have already ended. Refusing to start would protect nothing, and would keep
+    # the host out of the cluster.
     if problem and recovered.rebooted:
         log.warning("Falling back to recover as a new agent due to error: %s", problem)
         forget_agent_id(flags.work_dir)
@@ -97,11 +102,10 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
 def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
     """Raise RecoveryError if a persistent volume is on a disk that is no longer among the agent's resources.
 
-    That disk may be unmounted, and a database would then find its volume empty.
+    The disk may merely be unmounted. If the agent started anyway, a database would find its volume empty.
     """
-    # A `kind` is everything about a resource but its amount. `kind.disk` is None except on an additional disk.
-    # `strip_claims` turns the volumes back into the plain disk space that they were made from, so that they can be
-    # compared with the agent's resources.
+    # A `kind` is everything about a resource but its amount. `kind.disk` identifies an additional disk, and is None for
+    # other resources.
     disks = {kind.disk for kind, _ in Resources.from_messages(info.resources).items()}
     volumes = strip_claims(Resources.from_messages(recovered.resources).persistent_volumes())
     if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
@@ -111,7 +115,9 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
 
 
 def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
-    """Raise RecoveryError if the agent's port has changed while executors are running. They only know the old port."""
+    """Raise RecoveryError if the agent's port has changed while executors, which know only the old port, are
+    running.
+    """
     if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
         return
     if any(not run.completed for framework in recovered.frameworks for run in framework.runs):
