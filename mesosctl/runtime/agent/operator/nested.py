@@ -240,12 +240,14 @@ async def _read_input(switchboard: AttachableIO, exchange: Exchange) -> None:
             switchboard.resize(message.control.tty_info)
 
 
-def _authorize(context: AgentContext, container_id: ContainerID, action: str, standalone: str | None = None) -> None:
+def _authorize(
+    context: AgentContext, container_id: ContainerID, action: str, standalone_action: str | None = None
+) -> None:
     """Raise Refusal (403) unless the access control lists allow the caller to perform `action` on a container.
 
     For a standalone container, `standalone_action` is checked instead, if it is given.
     """
-    check_container(context.agent, context.permit, context.caller, container_id, action, standalone)
+    check_container(context.agent, context.permit, context.caller, container_id, action, standalone_action)
     # A caller who is not an administrator must also be allowed to run commands in the container's task.
     if context.permit.is_limited:
         check_access_to_task(context.agent, context.permit, container_id, context.nested.user_in(container_id))

@@ -204,18 +204,18 @@ def restore_registry(registry: TaskRegistry, recovered: RecoveredState) -> list[
     return executors
 
 
-def _make_executor_record(run: RecoveredRun) -> ExecutorRecord:
+def _make_executor_record(recovered: RecoveredRun) -> ExecutorRecord:
     return ExecutorRecord(
-        info=run.executor,
-        container_id=run.container_id,
-        directory=run.run.directory,
-        user=run.run.user,
-        is_command=run.run.is_command,
-        launched_at=run.run.launched_at,
-        state=ExecutorState.TERMINATED if run.completed else ExecutorState.REGISTERING,
-        pid=run.forked.pid if run.forked else None,
-        started=run.forked.started if run.forked else None,
-        address=run.address,
+        info=recovered.executor,
+        container_id=recovered.container_id,
+        directory=recovered.run.directory,
+        user=recovered.run.user,
+        is_command=recovered.run.is_command,
+        launched_at=recovered.run.launched_at,
+        state=ExecutorState.TERMINATED if recovered.completed else ExecutorState.REGISTERING,
+        pid=recovered.forked.pid if recovered.forked else None,
+        started=recovered.forked.started if recovered.forked else None,
+        address=recovered.address,
     )
 
 

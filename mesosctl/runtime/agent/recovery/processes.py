@@ -30,9 +30,8 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
     executor's process is then the session leader that runs in the executor's sandbox.
     """
     # A run is one container of an executor. `run.forked` is its first process, and `run.run.directory` is its sandbox.
-    runs_without_pid = [
-        run for framework in recovered.frameworks for run in framework.runs if not run.completed and not run.forked
-    ]
+    all_runs = [run for framework in recovered.frameworks for run in framework.runs]
+    runs_without_pid = [run for run in all_runs if not run.completed and not run.forked]
     if not runs_without_pid or recovered.rebooted:
         return
 
@@ -44,15 +43,15 @@ def fill_in_missing_pids(recovered: RecoveredState) -> None:
             run.forked = Forked(pid, start_time(pid))
 
 
-def kill_orphans(work_dir: str, adopted: Iterable[str]) -> None:
+def kill_orphans(work_dir: str, recovered_sandboxes: Iterable[str]) -> None:
     """Kill all processes in the sandboxes of this work directory, except in `recovered_sandboxes`.
 
     Those are the sandbox directories of the executors that the agent has taken over after its restart.
     """
-    prefix = f"{Path(work_dir, 'slaves')}/"
-    kept = set(adopted)
+    sandboxes_prefix = f"{Path(work_dir, 'slaves')}/"
+    kept = set(recovered_sandboxes)
     for process, directory in iter_sandboxed_processes():
-        if directory.startswith(prefix) and directory not in kept and not process.is_zombie:
+        if directory.startswith(sandboxes_prefix) and directory not in kept and not process.is_zombie:
             log.warning("Killing leftover process %d in %s", process.pid, directory)
             with suppress(ProcessLookupError):
                 os.kill(process.pid, signal.SIGKILL)

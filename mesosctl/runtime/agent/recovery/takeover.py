@@ -107,6 +107,7 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
     # A `kind` is everything about a resource but its amount. `kind.disk` identifies an additional disk, and is None for
     # other resources.
     disks = {kind.disk for kind, _ in Resources.from_messages(info.resources).items()}
+    # Turn the volumes back into the plain disk space that they were made from, so that their disks can be compared.
     volumes = strip_claims(Resources.from_messages(recovered.resources).persistent_volumes())
     if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
         raise RecoveryError(
