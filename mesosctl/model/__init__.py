@@ -1,17 +1,17 @@
 """What a cluster is, as immutable values: its hosts, its settings, and what mesosctl stores about it.
 
-Three packages deal with the inventory, and each is built on the one before it:
+The inventory is the YAML file that declares a cluster. Three packages deal with it, each built on the previous one:
 
 - `mesosctl.settings` is the language in which keys are declared. It has the kinds of values, such as a port or a list,
   and reports a wrong value with its line. It does not know which keys exist.
 - `mesosctl.model`, this package, says which keys exist. Each section of the inventory is a class, and each key is a
-  field that is declared with `setting(...)`. All defaults are here, so two readers of a value cannot disagree.
-- `mesosctl.inventory` works with inventory files. It reads one into these classes, makes the checks that involve
+  field that is declared with `setting(...)`. Each key's default is stated here, and nowhere else.
+- `mesosctl.inventory` works with inventory files. It reads a file into these classes, makes the checks that involve
   several keys, and edits and writes files.
 
 Start with `cluster.py` and `host.py`. The other sections have a module for each subject, such as `zookeeper.py`, and
-their classes can all be imported from here. Modules such as `state.py`, `record.py` and `vault.py` describe what is
-stored on the control machine and on the hosts. Import those by their own names.
+their classes can all be imported from this package. Modules such as `state.py`, `record.py` and `vault.py` describe
+what is stored on the operator's machine and on the hosts. Their classes must be imported from the modules themselves.
 """
 
 from mesosctl.model.cluster import MOVING, AnyCluster, Cluster, DeclaredCluster

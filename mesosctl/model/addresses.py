@@ -1,11 +1,11 @@
-"""The address at which the other hosts reach a host that the inventory does not list by its own IP address.
+"""The address at which the other hosts reach a host, for hosts that the inventory lists by something else.
 
-The inventory has whatever the operator would type after `ssh`: a name, an alias, `localhost`, or a public address. That
-is the host's *entry*. mesosctl connects to the entry, and the list of members that the servers keep (the cluster
-record) identifies the host by its entry. Services, however, need an address that the other hosts can reach.
-`mesosctl.tasks.network.addresses` finds that address in the facts that the hosts report.
+The inventory lists a host by whatever the operator would type after `ssh`: a name, an alias, `localhost`, or a public
+address. That text is the host's *entry*. mesosctl connects to the entry, and identifies the host by it. The cluster's
+services, however, need an address that the other hosts can reach. `mesosctl.tasks.network.addresses` works that address
+out from what the hosts report about their networks.
 
-In the stored record and on `Host`, such an address is called a *place*.
+Fields that hold a `ClusterAddress` are called `place` or `places`.
 """
 
 from __future__ import annotations
@@ -25,9 +25,9 @@ class AddressKind(StrEnum):
     FOUND = "found"
     """The entry means nothing to the other hosts. Of the host's own addresses, they can reach only this one."""
     NAME = "name"
-    """An earlier release of mesosctl has configured the services with the entry itself, and that works.
+    """An earlier release of mesosctl has configured the services with the entry itself, which is a host name.
 
-    The services keep using the entry.
+    The cluster works with that name, so the services keep using it instead of the IP address.
     """
 
 
@@ -39,14 +39,14 @@ class ClusterAddress:
     ip: str
     kind: AddressKind
     further_ips: tuple[str, ...] = ()
-    """For the kind `NAME`, the other addresses to which the entry resolves.
+    """For the kind `NAME`, the other IP addresses that the entry resolves to.
 
-    Programs that resolve the entry themselves may use any of them.
+    Programs that resolve the entry themselves may use any of these addresses.
     """
     agent_listens_on_all: bool = False
-    """Whether the host's agent has run without a fixed address.
+    """Whether the host's Mesos agent was started without `--ip`, and so listens on all of the host's addresses.
 
-    Running executors may then know the agent by any of the host's addresses.
+    Its running executors may be connected to any of those addresses, so the agent must keep listening on all of them.
     """
 
     @property

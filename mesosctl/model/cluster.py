@@ -1,17 +1,11 @@
 """The cluster as an immutable value, which holds the hosts and all sections of an inventory.
 
-Loading an inventory returns a `DeclaredCluster`. `mesosctl.inventory.resolve.resolve_cluster` completes it with what
-the hosts report, and returns a `Cluster`. Each field that is declared with `setting(default, kind, description)` or
-`inventory_key(kind, description)` is a top-level key of the inventory. The kind parses the key's value, and the
-description is shown to users.
+Loading an inventory returns a `DeclaredCluster`. `resolve_cluster` completes it with what the hosts report, and returns
+a `Cluster`.
 
-Words used here:
-
-    control machine    the machine that runs mesosctl
-    bundled            mesosctl's own Mesos and Marathon, as opposed to Apache's
-    edition            a numbered set of defaults, which an existing cluster keeps when mesosctl is upgraded
-    lists              the short form of an inventory, which lists its hosts by role instead of under `hosts`
-    run                one command's work on the hosts
+Each field that is declared with `setting(default, kind, description)` or `inventory_key(kind, description)` is a
+top-level key of the inventory. The kind parses the key's value, and the description is shown to users. In those
+descriptions, "bundled" means mesosctl's own implementations of Mesos and Marathon, as opposed to Apache's.
 """
 
 from __future__ import annotations
@@ -69,17 +63,19 @@ MOVING = "moving"
 
 
 FIRST_EDITION, LATEST_EDITION = 1, 2
-"""The range of the key `defaults`. `mesosctl.inventory.editions` says what each edition sets."""
+"""The lowest and highest value of the key `defaults`, which selects an *edition*: a numbered set of default
+settings.
+"""
 
 
 @frozen(kw_only=True)
 class DeclaredCluster:
-    """A cluster as it is loaded: the top-level keys of its inventory, and what the control machine has stored about it.
+    """A cluster as it is loaded: the top-level keys of its inventory, and what this machine has stored about it.
 
     That is enough to validate the inventory, to log in to hosts and to call the cluster's APIs. It is not enough to
     configure a host, because addresses, ZooKeeper ids and certificates may be missing or out of date.
 
-    A few top-level keys have no field here. `mesosctl.inventory.spec` declares those.
+    A few top-level keys, such as `ssh`, have no field here. `mesosctl.inventory.spec` declares them.
     """
 
     name: str = field(
@@ -97,7 +93,11 @@ class DeclaredCluster:
         "Edition of the defaults. Default with lists: the cluster's, or the latest if it is new. With `hosts`: none.",
         example=str(LATEST_EDITION),
     )
-    """With None, only the defaults of the fields apply. `mesosctl.inventory.editions` has the editions."""
+    """The number of the edition. With None, no edition applies, and each key has the default that its field declares.
+
+    In the description, "lists" is the form of inventory that lists hosts by role (`masters: […]`) instead of under
+    `hosts`. An existing cluster keeps its edition when mesosctl is upgraded.
+    """
     secure: bool | str = setting(
         False,
         Either(MOVING, MOVING, BOOLEAN),
@@ -156,7 +156,7 @@ class DeclaredCluster:
         "How long agents keep a destroyed persistent volume in their trash, for `mesosctl volume restore`.",
         example="7days",
     )
-    """With None, the data is deleted at once."""
+    """With None, the data of a destroyed volume is deleted at once."""
     tasks: TaskLimits = setting(
         TaskLimits(),
         Section(TaskLimits),
@@ -187,7 +187,7 @@ class DeclaredCluster:
         "A bundle from `mesosctl bundle create`, for hosts without internet. All commands use it.",
         example="fleet.tar",
     )
-    """With None, the hosts need package sources."""
+    """With None, the hosts download their packages from repositories."""
     mesos: Mesos = setting(Mesos(), Section(Mesos), "Masters and agents.", common=True)
     marathon: MarathonSettings = setting(
         MarathonSettings(), Section(MarathonSettings), "Marathon: the hosts with the role marathon.", common=True
@@ -200,38 +200,41 @@ class DeclaredCluster:
     origins: Origins = Origins()
     """Which values the inventory does not state, and whether they come from the edition or from the hosts."""
     state_dir: Path
-    """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
+    """The folder on this machine with the cluster's known_hosts, keys, audit log and lock."""
     keys: Keys = Keys()
     """The cluster's own SSH keys."""
     record: Record | None = None
-    """What the servers remember about the cluster, such as its members, as it was before this run.
+    """What the ZooKeeper and master hosts have stored about the cluster, such as its list of hosts.
 
-    Set by `resolve_cluster`.
+    `resolve_cluster` sets it. It shows the state before the current command.
     """
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
     users: Users = ()
     """The accounts of people and CI jobs in a secured cluster."""
     secret_keys: SecretKeys = field(default=(), repr=False)
-    """The keys that encrypt the secrets of apps. Set by a run."""
+    """The keys that encrypt the secrets of apps. A command sets them when it works on the hosts."""
     shared_login: SharedLogin = SharedLogin()
-    """The progress in giving each agent its own credential, instead of the shared one of earlier releases.
+    """How far the cluster is in giving each agent its own credential.
 
-    Set by a run that finds the shared credential on the hosts.
+    In earlier releases of mesosctl, all agents shared one credential. A command sets this field if it finds that
+    credential on the hosts.
     """
     bundles: Mapping[Platform, Bundle] = field(default_factory=dict, hash=False)
-    """The bundled runtime, packed for the platforms of the hosts (`mesosctl.distribution.bundled` fills it in)."""
+    """The tarball of mesosctl's own Mesos and Marathon for each platform (Python, architecture, libc) among the
+    hosts.
+    """
     own: Mapping[type, Any] = field(default_factory=dict, hash=False)
-    """The values of inventory sections that are declared outside this package, such as `Ingress`, by their class.
+    """The values of the inventory sections that are declared outside this package, keyed by class, such as `Ingress`.
 
-    Use `settings` to read them.
+    Use the method `settings` to read them.
     """
     derived: dict[Any, Any] = field(default_factory=dict, init=False, repr=False, compare=False)
     """Values derived from the cluster, cached by `once_per_cluster`."""
 
     @property
     def moving(self) -> bool:
-        """Whether the cluster is being moved from open to secure."""
+        """Whether the cluster is in the middle of being switched to passwords and TLS."""
         return self.secure == MOVING
 
     @property
@@ -249,7 +252,7 @@ class DeclaredCluster:
         return tuple(host for host in self.hosts if host.has(role))
 
     def agent(self, host: Host) -> MesosAgent:
-        """Return the settings of a host's agent: those of `mesos.agent`, overridden by the host's own."""
+        """Return the settings of a host's agent: the section `mesos.agent`, overridden by the host's own settings."""
         general = self.mesos.agent
         return MesosAgent(
             port=general.port,
@@ -288,7 +291,8 @@ class DeclaredCluster:
         if self.mesos.authentication:
             secrets += self.mesos.authentication.credentials.values()
         if self.vault:
-            # The passwords of these principals are not stored, but derived. The first is the one in use.
+            # Prometheus (METRICS), the DNS service (NAMES) and each agent log in with a password that is derived from
+            # the vault. The first derived password is the one in use.
             principals = (METRICS, NAMES, *(agent_principal(host.name) for host in self.with_role(Role.AGENT)))
             secrets += [Secret(LITERAL, self.vault.derive_passwords(name)[0]) for name in principals]
 
@@ -303,10 +307,10 @@ class DeclaredCluster:
 
 @frozen(kw_only=True)
 class Cluster(DeclaredCluster):
-    """A cluster that `resolve_cluster` has returned. Components, safety checks and operations accept only this type.
+    """A cluster that `resolve_cluster` has returned. All code that configures hosts accepts only this type.
 
-    It adds no field. It is a type of its own so that mypy rejects code which configures hosts from a cluster that was
-    only loaded.
+    The class adds no field. It exists so that mypy rejects code that configures hosts from a cluster that was only
+    loaded.
     """
 
 

@@ -1,7 +1,7 @@
 """A decorator that caches values which are derived from a cluster, so that they are not computed again for each host.
 
-A cluster is immutable, so such values never change. All hosts also share the same result object. A text that lists
-every host is therefore in memory only once, however many hosts get it.
+A cluster is immutable, so such values never change. The cache also saves memory. For example, a configuration file that
+lists every host is in memory only once, however many hosts get that file.
 """
 
 from __future__ import annotations
@@ -29,9 +29,9 @@ Arguments = ParamSpec("Arguments")
 def once_per_cluster(
     function: Callable[Concatenate[Owner, Arguments], Result],
 ) -> Callable[Concatenate[Owner, Arguments], Result]:
-    """Cache a function's result for each cluster and further hashable arguments, as long as the cluster exists.
+    """Cache the results of a function whose first argument is a cluster, for as long as that cluster exists.
 
-    Callers share the result, so they must not modify it.
+    The function's other arguments must be hashable. Callers share a result, so they must not modify it.
     """
 
     @functools.wraps(function)

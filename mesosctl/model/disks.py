@@ -1,7 +1,6 @@
 """The inventory's `disks`: additional disks on which an agent can keep persistent volumes.
 
-Each field of `Disk` is a key of the inventory. It is declared with the kind of its value, which parses it, and with a
-description for users.
+Each field of `Disk` is a key of the inventory. Its declaration has a parser for the value, and a description for users.
 """
 
 from __future__ import annotations
@@ -34,9 +33,7 @@ class DiskSize(Text):
         super().__init__("a number of megabytes, or a size such as 500GB")
 
     def parse(self, text: str) -> Any:
-        """Parse a size such as "2048", "500GB" or "1.5 TiB". Raise `Wrong`, the error for an invalid value,
-        otherwise.
-        """
+        """Return the megabytes in a size such as "2048", "500GB" or "1.5 TiB". Raise `Wrong` if the text is invalid."""
         match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,3})?) ?(?:([MGT])(?:I?B)?)?", text.upper())
         megabytes = int(float(match[1]) * _MEGABYTES_PER_UNIT[match[2] or ""]) if match else 0
         if not megabytes:
@@ -58,7 +55,7 @@ class Disk:
     )
     type: DiskType = field(
         metadata=inventory_key(
-            # The accepted words, and their synonyms in capital letters.
+            # Accept `path` and `mount`, and also `PATH` and `MOUNT` as synonyms.
             Choice({str(kind): kind for kind in DiskType}, {kind.name: str(kind) for kind in DiskType}),
             "path: a directory that volumes share. mount: a file system that one volume gets whole.",
             example="mount",

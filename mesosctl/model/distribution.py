@@ -1,11 +1,11 @@
 """Where a cluster's Mesos comes from (the inventory's key `distribution`), and which features each kind of Mesos has.
 
 There are three kinds. The "bundled" runtime is mesosctl's own implementation of Mesos and Marathon. The others are
-Apache Mesos and its fork Clusterd, from OS packages, from a tarball, or already installed. Code that depends on the
-kind asks for a `Capability` with `cluster.can(...)`. The "control machine" is the one that runs mesosctl.
+Apache Mesos and its fork Clusterd, which come from OS packages or a tarball, or are already installed. To find out
+whether a cluster's Mesos has a feature, call `cluster.can(...)` with a `Capability`.
 
-A field that is declared with `setting(default, kind, description)` or `inventory_key(kind, description)` is a key of
-the inventory.
+A field that is declared with `setting(default, parser, description)` or `inventory_key(parser, description)` is a key
+of the inventory.
 """
 
 from __future__ import annotations
@@ -24,12 +24,12 @@ from mesosctl.settings.section import Section, Variants
 from mesosctl.support.frozen import frozen
 
 EMPTY_SHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-"""The checksum of an empty file, which examples show."""
+"""The checksum of an empty file. The documentation's examples use it as a placeholder."""
 
 
 @frozen()
 class Tarball:
-    """A release to install from. The control machine reads or downloads it."""
+    """A tarball of a release to install. The machine that runs mesosctl reads or downloads it for the hosts."""
 
     location: str = field(
         metadata=inventory_key(
@@ -40,7 +40,7 @@ class Tarball:
 
     @property
     def is_remote(self) -> bool:
-        """Whether the control machine has to download it."""
+        """Whether the tarball has to be downloaded."""
         return self.location.startswith(("http://", "https://"))
 
 
@@ -107,8 +107,8 @@ class MesosPackages:
 class Clusterd(MesosPackages):
     """Clusterd, the maintained fork of Apache Mesos, from its maker's packages.
 
-    The inherited `repository` is not a key here, because `mesosctl.tasks.mesos.clusterd` derives it from `mirror` for
-    each operating system.
+    The operator cannot set the inherited field `repository`. The repository is derived from `mirror` for each operating
+    system.
     """
 
     PACKAGE: ClassVar[str] = "aventer-mesos"
@@ -160,7 +160,7 @@ class Platform:
 
 @frozen()
 class Bundle:
-    """A release of Mesos, as a tarball on the control machine."""
+    """A release of Mesos that is ready to be sent to hosts, as a tarball on the machine that runs mesosctl."""
 
     path: Path
     sha256: str
@@ -184,7 +184,7 @@ class MesosKind(Enum):
 
 
 class MarathonKind(Enum):
-    """The implementation of Marathon that a cluster runs. Neither can read the other's data."""
+    """The implementation of Marathon that a cluster runs. The two implementations cannot read each other's data."""
 
     BUNDLED = "the bundled Marathon"
     APACHE = "Apache's Marathon"
@@ -245,9 +245,9 @@ class Capability(Enum):
     DOMAINS_OF_AGENTS_ALONE = auto()
     """Masters without a fault domain accept agents that have one."""
     ENDLESS_ABSENCE = auto()
-    """Tasks keep running however long their agent's process is down."""
+    """Tasks keep running while their agent's process is down, no matter for how long."""
     SET_ASIDE = auto()
-    """Masters and agents report the stored records that they could not read and have set aside."""
+    """Masters and agents report stored records that they could not read, and have therefore moved out of the way."""
     TLS_WITHOUT_SETUP = auto()
     """TLS needs no extra settings.
 
@@ -260,6 +260,7 @@ class Capability(Enum):
     KNOWN_FLAGS = auto()
     """mesosctl knows all flags of the masters, the agents and Marathon, and which of them have no effect."""
     MODULES = auto()
+    """Mesos' loadable C++ modules."""
     IMAGES_AND_CNI = auto()
     """Mesos' own image provisioner, and CNI networks."""
 
@@ -274,11 +275,11 @@ CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
     MarathonKind.BUNDLED: _PROVIDED_BY_BUNDLED_MARATHON,
     MarathonKind.APACHE: frozenset(),
 }
-"""The capabilities of each implementation. A cluster has those of its Mesos together with those of its Marathon.
+"""The capabilities of each implementation. A cluster's Mesos and its Marathon each contribute their capabilities.
 
-The kinds of Mesos and of Marathon are determined separately. The inventory's `distribution` decides which Mesos runs,
-so `Cluster.can` answers only for Mesos. Only the hosts know which Marathon they run (see
-`mesosctl.tasks.safety_checks.runtime.detect_marathon_kind`). A test compares the table in the README with this one.
+`Cluster.can` answers only for Mesos, because the inventory's `distribution` decides which Mesos runs. Only the hosts
+know which Marathon they run; `detect_marathon_kind` finds that out. A test checks that the README's table of features
+agrees with this mapping.
 """
 
 

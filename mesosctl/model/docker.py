@@ -58,7 +58,9 @@ class DockerSettings:
         "Logins with which agents pull images, by registry; Docker Hub is docker.io. Needs the bundled runtime.",
         example="{registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}",
     )
-    """A registry is identified by its host, with the port if image names have one."""
+    """Each key is a registry as it appears in image names, such as `registry.example.com` or
+    `registry.example.com:5000`.
+    """
     mirrors: tuple[str, ...] = setting(
         (),
         ListOf(form.MIRROR, example="https://mirror.example.com"),
@@ -71,7 +73,7 @@ class DockerSettings:
         "For a registry or mirror with a private certificate authority, the file with that authority.",
         example="{registry.example.com: registry-ca.pem}",
     )
-    """Holds the certificates as PEM. Registries are identified as in `logins`."""
+    """The values are the certificates as PEM, not the paths of their files. The keys are registries, as in `logins`."""
     live_restore: bool | None = setting(
         None,
         BOOLEAN,

@@ -21,7 +21,7 @@ class Hardening:
         "Which of mesos.authentication.credentials are administrators; the others only register and run tasks.",
         example="[alice]",
     )
-    """With None, all of them are administrators."""
+    """With None, every credential belongs to an administrator."""
     protect_zookeeper_root: bool = setting(
         False, BOOLEAN, "Only Mesos and Marathon can create top-level znodes in a secured cluster."
     )

@@ -1,8 +1,8 @@
 """A host of the cluster, and the roles that it can have, such as master or agent.
 
 The fields of `Host` that are declared with `setting(default, kind, description)` or `inventory_key(kind, description)`
-are the keys of a host in the inventory's `hosts`. The others are filled in later, partly from what the host reports
-about itself when mesosctl first contacts it in a command (the "survey").
+are the keys of a host in the inventory's `hosts`. The other fields are filled in later. Some come from the "survey", in
+which mesosctl asks each host about itself at the start of a command.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from mesosctl.support.frozen import frozen
 
 
 class Role(StrEnum):
-    """A host's role in the cluster. The Mesos guide's word `slave` is accepted for `agent`."""
+    """A host's role in the cluster. An inventory may also use Mesos' former word `slave` for `agent`."""
 
     ZOOKEEPER = "zookeeper"
     MASTER = "master"
@@ -35,11 +35,11 @@ class Role(StrEnum):
     MONITORING = "monitoring"
     INGRESS = "ingress"
     NAMES = "names"
-    """This role is never listed for a host. Every agent has it if the inventory enables DNS names."""
+    """The service for the apps' DNS names. It is never listed for a host: every agent has it if the feature is on."""
 
 
 LISTED_ROLES = tuple(role for role in Role if role is not Role.NAMES)
-"""The roles for which an inventory can list a host, and which `Host.roles` can therefore have."""
+"""The roles that an inventory can give to a host. Only these roles appear in `Host.roles`."""
 
 
 ROLE = Choice(
@@ -53,11 +53,15 @@ ROLE = Choice(
 class Host:
     """A machine of the cluster, with its keys in the inventory's `hosts`.
 
-    A host has three identifiers. `name` is what the operator calls it. `entry` is the address or alias under which the
-    inventory lists it. `address` is what the other hosts connect to.
+    A host has three identifiers:
 
-    The keys from `zone` on can also be set in the inventory's `host_settings`. These fields hold only what is specific
-    to this host, and are None or empty otherwise. `Cluster.agent` combines them with the settings for all agents.
+        name      what the operator calls the host, such as `node1`
+        entry     the address or SSH alias under which the inventory lists it, such as `db1.example.com`
+        address   what the other hosts connect to, such as `10.0.0.11`
+
+    The fields from `zone` to `disks` can also be set in the inventory's `host_settings`. They hold only what is
+    specific to this host, and are None or empty otherwise. `Cluster.agent` combines them with the settings for all
+    agents.
     """
 
     address: str = field(
@@ -92,7 +96,7 @@ class Host:
         "ZooKeeper's persistent id (myid) of the host; never change or reuse one.",
         example="1",
     )
-    """The loader sets it for every host with the role zookeeper. It is None for the others."""
+    """Loading an inventory sets it for every host with the role zookeeper. It is None for the other hosts."""
     zone: str | None = setting(None, form.WORD, "Its zone, which the constraint `@zone` refers to.", example="fra-1")
     region: str | None = setting(
         None, form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"
@@ -125,19 +129,22 @@ class Host:
     # command.
     name: str
     place: ClusterAddress | None = None
-    """The `entry`, the IP address that was found for it, and how it was found. None if `address` is the entry
-    itself.
+    """The host's `entry` together with the IP address that was found for it, and how that address was found.
+
+    It is None if the other hosts simply use the entry. `address` is then the entry itself.
     """
     has_pinned_keys: bool = False
     """Whether `host_keys` come from the inventory."""
     origins: Mapping[tuple[str, ...], tuple[str, ...]] = field(default_factory=dict, compare=False)
-    """For each agent setting of this host's own, the path of the inventory key that set it. See `origin`."""
+    """Maps each agent setting that is specific to this host to the inventory key that sets it. See `origin`."""
     certificate: str = ""
     """The host's certificate for the TLS of Mesos, as PEM. It is empty without TLS."""
     key: Secret | None = None
     """The private key of `certificate`."""
     with_names: bool = False
-    """Whether the cluster has DNS names for its tasks, so that its agents have the role `NAMES`."""
+    """Whether the cluster gives DNS names to its tasks. If so, and if this host is an agent, it has the role
+    `NAMES`.
+    """
     left_out: frozenset[Role] = frozenset()
     """The roles that the host would have by default, but that its operating system does not support."""
     learned_ssh_port: int | None = None
@@ -148,7 +155,7 @@ class Host:
 
     @property
     def sshd_port(self) -> int:
-        """The port at which the other hosts reach its sshd."""
+        """The port at which the other hosts reach this host's sshd."""
         return self.learned_ssh_port or self.ssh.port
 
     @property
@@ -158,7 +165,7 @@ class Host:
 
     @property
     def ip(self) -> str:
-        """The IP address behind `address`. It is still a host name if the host has never been reached or resolved."""
+        """The host's IP address. If mesosctl has not found that out yet, this is the host name from the inventory."""
         return self.place.ip if self.place else self.address
 
     @property
@@ -168,7 +175,7 @@ class Host:
 
     @property
     def names_in_cluster(self) -> tuple[str, ...]:
-        """The `aliases` that the other hosts may use. `entry` is among them only if they can resolve it."""
+        """The `aliases` that the other hosts may use. They include `entry` only if the other hosts can resolve it."""
         is_resolved = self.place is not None and self.place.kind is AddressKind.RESOLVED
         return self.aliases if is_resolved else tuple(dict.fromkeys((self.name, self.address)))
 
@@ -179,10 +186,10 @@ class Host:
         return role in self.roles
 
     def origin(self, *setting: str) -> tuple[str, ...]:
-        """Return the path of the inventory key from which the host's agent gets a setting, for use in messages.
+        """Return the path of the inventory key that gives this host's agent a setting, for use in messages.
 
-        For `origin("flags", "isolation")`, that is the host's own key if it has one, and otherwise
-        `mesos.agent.flags.isolation`.
+        For example, `origin("flags", "isolation")` returns the path of a key in this host's own settings, if that flag
+        is set there. Otherwise it returns `("mesos", "agent", "flags", "isolation")`.
         """
         return self.origins.get(setting, ("mesos", "agent", *setting))
 

@@ -67,7 +67,7 @@ class KnownHosts:
         return frozenset(self._revoked)
 
     def _find_entries(self, name: str) -> list[HostKeyEntry]:
-        """Return all entries whose names, hash or patterns match `name`, which is a result of `known_name`."""
+        """Return all entries whose names, hash or patterns match `name`, which has the form `name` or `[name]:port`."""
         entries = list(self._plain.get(name, ()))
         entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, name) == digest]
         entries += [entry for patterns, entry in self._patterns if matches(name, patterns)]

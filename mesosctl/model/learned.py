@@ -1,15 +1,11 @@
 """Stores and applies what only a cluster's hosts can tell: addresses, SSH ports, ZooKeeper ids and unsupported roles.
 
-`resolve_cluster` learns these from the facts that the hosts report, as a `Learned`. The machine that runs mesosctl
-keeps a copy in the cluster's state folder. That copy is applied whenever the inventory is loaded, so that commands
-which gather no facts, such as `status` and `render`, have these values too.
+A command that contacts the hosts collects these values in a `Learned`, and this machine keeps a copy in the cluster's
+state folder. That copy is applied whenever the inventory is loaded. So commands that do not examine the hosts, such as
+`status` and `render`, have the values too.
 
-Words used here:
-
-    entry       the address or alias by which the inventory lists a host
-    place       a `ClusterAddress`: an entry, with the IP address at which the other hosts reach that host
-    left out    said of an optional role or a default that is not applied, because a host cannot support it
-    origins     the part of a cluster that records which of its values the inventory does not state
+A host's *entry* is the address or alias by which the inventory lists it. A *place* pairs an entry with the IP address
+at which the other hosts reach that host. `cluster.origins` records the values that do not come from the inventory.
 """
 
 from __future__ import annotations
@@ -25,7 +21,7 @@ from mesosctl.model.state import ClusterState
 
 
 def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
-    """Return the cluster with these learned values in place of earlier ones.
+    """Return the cluster with these learned values, which replace any that were applied before.
 
     Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
     ZooKeeper server gets an unused id.
@@ -35,9 +31,10 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
         return cluster
 
     cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
-    # Only an inventory that lists its hosts by role leaves the ZooKeeper ids to be learned.
+    # An inventory that lists its hosts by role cannot state ZooKeeper ids, so they are learned. Any other inventory has
+    # the ids itself.
     ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
-    # The `address` of an unsupported role is the host's entry.
+    # `item.address` is the entry of the host that cannot run the role.
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
 
@@ -51,7 +48,8 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
             host_names_by_role_and_reason.setdefault((role, reasons[host.entry, role]), []).append(host.name)
         hosts.append(_set_roles_and_id(host, frozenset(unsupported_roles), ids.get(host.address, host.zookeeper_id)))
 
-    # Replace the notes about roles that single hosts lack, and keep those about the whole cluster.
+    # `origins.left_out` tells the operator which defaults and optional roles were not applied, and why. Replace its
+    # items about particular hosts, and keep the items about the whole cluster.
     cluster_wide = (default for default in cluster.origins.left_out if not default.hosts)
     on_hosts = (
         LeftOut(key=describe_role_setting(role), reason=reason, hosts=tuple(names))
@@ -68,7 +66,8 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
     def apply_address(host: Host) -> Host:
         place = by_entry.get(host.entry)
         if host.place and host.place.kind is AddressKind.GIVEN:
-            # The inventory gives the address, so take only the fact about the agent from what was learned.
+            # The inventory's `host_settings` gives the address, so keep it. Only the hosts know whether the agent
+            # listens on all addresses, so take that one field from the learned place.
             place = replace(host.place, agent_listens_on_all=bool(place and place.agent_listens_on_all))
         elif place and place.kind is AddressKind.GIVEN:
             # The inventory used to give this address, but no longer does.
@@ -82,8 +81,12 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
 
 
 def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
-    """Yield the roles that a host would lose if its system could not run them. A host never loses its only role."""
-    # DNS names are optional only if they were enabled by a default (`origins.edition`), and not by the inventory.
+    """Yield the roles that a host would lose if its operating system could not run them.
+
+    A host never loses its only role.
+    """
+    # The role for DNS names is optional only if a default has enabled it, and not the inventory itself.
+    # `origins.edition` has the keys that were set by a default.
     if host.with_names and host.has(Role.AGENT) and describe_role_setting(Role.NAMES) in cluster.origins.edition:
         yield Role.NAMES
     declared = _declared_roles(host)
@@ -91,22 +94,23 @@ def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
 
 
 def describe_role_setting(role: Role) -> str:
-    """Return the words for the setting that gives hosts this role, as used in a note that the role was left out."""
+    """Return the setting that gives hosts this role, in the words of a message such as "left out: the role ingress"."""
     return "names.enabled" if role is Role.NAMES else f"the role {role}"
 
 
 def next_zookeeper_id(cluster: DeclaredCluster) -> int:
-    """Return a ZooKeeper id that is higher than all that the ensemble has or has had."""
+    """Return a ZooKeeper id that is higher than the id of any present or former server."""
     present = (host.zookeeper_id or 0 for host in cluster.hosts)
     return max((0, *present, *cluster.origins.learned.zookeeper.retired)) + 1
 
 
 def _declared_roles(host: Host) -> frozenset[Role]:
-    """Return the roles that the inventory gives a host, including those that were left out."""
+    """Return the roles that the inventory gives a host, including optional roles that the host cannot run."""
     return host.roles | (host.left_out - {Role.NAMES})
 
 
 def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int | None) -> Host:
+    """Return the host with this ZooKeeper id, and with its declared roles except for those in `left_out`."""
     if (left_out, zookeeper_id) == (host.left_out, host.zookeeper_id):
         return host
     return replace(host, roles=_declared_roles(host) - left_out, left_out=left_out, zookeeper_id=zookeeper_id)
@@ -115,7 +119,7 @@ def _set_roles_and_id(host: Host, left_out: frozenset[Role], zookeeper_id: int |
 def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Mapping[str, int]:
     """Return the id of each ZooKeeper server, by its address. A new server gets an id above all others.
 
-    Gaps are not filled, because ZooKeeper 3.4 lets a server join only with the highest id.
+    Unused lower ids are not handed out, because ZooKeeper 3.4 lets a server join only with the highest id.
     """
     recorded = {address: number for number, address in known.servers}
     highest = max((0, *recorded.values(), *known.retired))
@@ -128,7 +132,10 @@ def _assign_ids_by_address(cluster: DeclaredCluster, known: ZooKeeperIds) -> Map
 
 
 def read(state: ClusterState) -> Learned:
-    """Return the values in the state folder. A damaged file counts as missing, because the next run writes it again."""
+    """Return the learned values that are stored in the state folder.
+
+    A missing or damaged file gives an empty result. The next command that changes the cluster writes the file again.
+    """
     try:
         text = state.learned.read_bytes()
     except OSError:
@@ -160,7 +167,7 @@ def _parse_address(stored: Mapping[str, Any]) -> ClusterAddress:
 
 
 def as_text(learned: Learned) -> str:
-    """Return the content of the file that `read` reads."""
+    """Return the learned values as the JSON text that is stored in the state folder."""
     import json
 
     ids = learned.zookeeper

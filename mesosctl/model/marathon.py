@@ -29,7 +29,7 @@ class MarathonSettings:
         "libmesos.so, which Apache's Marathon loads. Default: the one under `mesos.prefix`.",
         example="/usr/lib64/libmesos.so",
     )
-    """The Mesos guide calls it MESOS_NATIVE_JAVA_LIBRARY."""
+    """Apache's Marathon gets this path in the environment variable MESOS_NATIVE_JAVA_LIBRARY."""
     secrets: bool = setting(
         False, BOOLEAN, "Store the secrets of apps (`mesosctl secret`). Needs the bundled Marathon."
     )

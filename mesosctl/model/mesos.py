@@ -1,8 +1,8 @@
 """The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
 
 Each field that is declared with `setting(...)` or `inventory_key(...)` is a key, with its default, the kind of its
-value, and its description. The default `NOTHING` is an empty mapping. "The loader" is `mesosctl.inventory`, which reads
-the file into these classes. The "bundled" runtime is mesosctl's own implementation of Mesos.
+value, and its description. The default `NOTHING` is an empty mapping. The "bundled" runtime is mesosctl's own
+implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class MesosAgent:
         "Directory of sandboxes and checkpoints; must survive a reboot.",
         common=True,
     )
-    """The Mesos guide uses /var/run/mesos, but a reboot empties that, and the agent could not recover its tasks."""
+    """The default is not the traditional /var/run/mesos. A reboot empties that, and the agent would lose its state."""
     containerizers: tuple[str, ...] = setting(
         ("docker", "mesos"), CONTAINERIZERS, "Containerizers, in order of preference."
     )
@@ -106,12 +106,15 @@ class Authentication:
 
 @frozen(kw_only=True)
 class Tls:
-    """The section `mesos.tls`. The content of a host's own files is in `Host.certificate` and `Host.key`."""
+    """The section `mesos.tls`.
+
+    `certificate` and `key` are paths on the machine that runs mesosctl, in which `{host}` stands for a host's name. The
+    content of each host's files is loaded into `Host.certificate` and `Host.key`.
+    """
 
     certificate: str = field(
         metadata=inventory_key(form.HOSTS_FILE, "Certificate of a host, as PEM.", example='"tls/{host}.pem"')
     )
-    """A path on the machine that runs mesosctl, in which `{host}` stands for the host's name. So is `key`."""
     key: str = field(
         metadata=inventory_key(
             form.HOSTS_FILE, "Its private key, as PEM, without a passphrase.", example='"tls/{host}.key"'
@@ -134,7 +137,7 @@ class Mesos:
     cluster: str = setting(
         "", Text("a name"), "Name that the master shows. Default: the cluster's name.", key_default=None
     )
-    """If this is empty, the loader replaces it with the cluster's name."""
+    """If the inventory sets no name here, the cluster's name is filled in while the inventory is loaded."""
     log_dir: str = setting("/var/log/mesos", form.DIRECTORY, "Directory of the logs.")
     zk_path: str = setting("/mesos", form.ZK_PATH, "Path of the masters in ZooKeeper.")
     quorum: int = setting(
@@ -143,14 +146,14 @@ class Mesos:
         "Masters that must agree: more than half of them. auto: the smallest such number.",
         key_default="auto",
     )
-    """The loader replaces `auto` with the number."""
+    """`auto` is replaced by the number while the inventory is loaded."""
     quick_detection: bool | None = setting(
         None,
         BOOLEAN,
         "Replace the tasks of a lost host within seconds. Timers in `master.flags` win. Needs the bundled runtime.",
         example="true",
     )
-    """The bundled masters then notice a lost host sooner than Apache's timers do."""
+    """With this key, the bundled masters notice a lost host sooner than they would with Apache Mesos' timeouts."""
     master: MesosMaster = setting(
         MesosMaster(), Section(MesosMaster), "The program of the masters, mesos-master.", common=True
     )
@@ -165,9 +168,9 @@ class Mesos:
 
 @frozen(kw_only=True)
 class SharedLogin:
-    """The progress of a cluster in giving each agent its own credential.
+    """How far a cluster is in giving each agent its own credential.
 
-    In earlier releases of mesosctl, all agents shared one. This class is not a section of the inventory.
+    In earlier releases of mesosctl, all agents shared one credential. This class is not a section of the inventory.
     """
 
     accepted: bool | None = None

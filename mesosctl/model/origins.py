@@ -1,7 +1,8 @@
 """Records which parts of a cluster its inventory does not state, and where they come from instead.
 
-Some come from the "edition", the numbered set of defaults that the inventory's key `defaults` selects. Others are
-learned from the hosts, such as their addresses and ZooKeeper ids. `Cluster.origins` holds an `Origins`.
+Some values come from an *edition*. An edition is a numbered set of defaults, which the inventory selects with a line
+such as `defaults: 2`. Other values, such as addresses and ZooKeeper ids, are learned from the hosts. `Cluster.origins`
+holds an `Origins`.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ class ZooKeeperIds:
     """The ids that a ZooKeeper ensemble has assigned to its servers."""
 
     servers: tuple[tuple[int, str], ...] = ()
-    """Each id with the address of its server. It is empty if the inventory sets the ids itself."""
+    """Pairs of an id and its server's address. The tuple is empty if the inventory sets the ids itself."""
     retired: tuple[int, ...] = ()
     """The ids of former servers, which are never reused."""
 
@@ -46,14 +47,16 @@ class Unsupported(NamedTuple):
 class Learned:
     """The values that only the hosts can tell.
 
-    A command that gathers the hosts' facts reads the values from these facts. Other commands use the values that the
-    last such command stored.
+    A command that examines the hosts finds these values out, and stores them. Other commands use the stored values.
     """
 
     zookeeper: ZooKeeperIds = ZooKeeperIds()
     unsupported: tuple[Unsupported, ...] = ()
     places: tuple[ClusterAddress, ...] = ()
-    """The address at which the other hosts reach a host, for each host that the inventory lists by another name."""
+    """The IP addresses at which the hosts reach each other.
+
+    Only hosts that the inventory lists by something else, such as an SSH alias or a public address, have an item here.
+    """
     ssh_ports: tuple[tuple[str, int], ...] = ()
     """The name and the real SSH port of each host whose sshd does not listen on its `ssh.port`."""
 
@@ -63,9 +66,9 @@ class Origins:
     """What a cluster's inventory does not state, and what has been filled in for it."""
 
     has_lists: bool = False
-    """Whether the inventory lists its hosts by role (`masters`, `agents` …), and not under `hosts`.
+    """Whether the inventory lists its hosts by role (`masters`, `agents` …), instead of under the key `hosts`.
 
-    Such an inventory has no ZooKeeper ids. The hosts record them instead.
+    Such an inventory has no ZooKeeper ids. The hosts store them instead.
     """
     is_unnamed: bool = False
     """Whether the inventory has no name yet.
@@ -75,22 +78,23 @@ class Origins:
     omits_selinux: bool = False
     """Whether the inventory sets no SELinux mode. If so, SELinux stays disabled on the hosts where it is disabled."""
     omits_edition: bool = False
-    """Whether the inventory lists its hosts by role, but names no edition.
+    """Whether the cluster gets the edition that its hosts have stored, because the inventory names none.
 
-    The cluster then has the edition that its servers recorded.
+    This applies only to an inventory that lists its hosts by role. An inventory with the key `hosts` and without
+    `defaults` has no edition at all.
     """
     overridden: frozenset[str] = frozenset()
-    """The keys that some edition has a default for, but that the inventory sets itself."""
+    """The keys that the inventory sets itself, although some edition has a default for them."""
     edition: frozenset[str] = frozenset()
-    """The keys, as paths with dots, whose values come from the edition of the defaults."""
+    """The keys that got their values from the edition, such as `hardening.task_user`."""
     missing_defaults: frozenset[str] = frozenset()
-    """For an inventory without an edition, the keys that edition 1 would set."""
+    """If the cluster has no edition at all, the keys that edition 1 would set. `mesosctl check` recommends them."""
     left_out: tuple[LeftOut, ...] = ()
     learned: Learned = Learned()
 
 
 def describe_left_out(left_out: Iterable[LeftOut]) -> list[str]:
-    """Return a sentence for each reason why defaults are left out, which lists their keys."""
+    """Return sentences that list the keys of the defaults that are left out, one sentence for each reason."""
     keys_by_reason: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for default in left_out:
         keys_by_reason.setdefault((default.reason, default.hosts), []).append(default.key)

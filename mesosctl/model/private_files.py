@@ -43,9 +43,9 @@ def lock_state_folder(state: ClusterState) -> Iterator[None]:
 
 
 def keep_copy(path: Path, suffix: str) -> None:
-    """Copy a file to its name plus `suffix`. A different earlier copy is kept too, under a numbered name.
+    """Copy a file to a backup, whose name is the file's name plus `suffix`. Raise OSError if that fails.
 
-    Raise OSError if that fails.
+    If a backup with other content already exists, it is not overwritten but renamed to end in `.1`, `.2` and so on.
     """
     copy, content = path.with_name(path.name + suffix), path.read_bytes()
     if copy.exists() and copy.read_bytes() != content:

@@ -1,16 +1,16 @@
 """The cluster record: what the servers remember about their cluster, and how its copies are merged.
 
-The record lists the cluster's hosts (its members), their roles, and which certificates and SSH keys are revoked. Every
-ZooKeeper server and master keeps a copy. The control machine, where mesosctl runs, caches the last copy that it saw in
-its state folder for the cluster. Copies can differ, because a cache gets old and a server may be down during a run.
+The record lists the cluster's hosts (its *members*), their roles, and which certificates and SSH keys are revoked.
+Every ZooKeeper server and master keeps a copy. Each machine on which an operator runs mesosctl also caches a copy, in
+its state folder for the cluster. Copies can differ, because a cache gets old, and a server may miss an update.
 
-- Revocations, revoked keys, retired ZooKeeper ids and `other_addresses` only accumulate, so any two copies can be
-  merged.
-- Members come and go, so each copy also has the history of the membership, `changes`. Copy A is *behind* copy B if B
-  has all the changes of A. A *head* is a copy that is behind no other. If each of two copies has a change that the
-  other lacks, they have *diverged*, and only the operator can say which is right.
+Most parts of the record, such as the revocations, only ever grow. They are merged by taking the union of all copies.
 
-A host's *route* is its address together with the way to reach it over SSH (see `state.format_route`).
+Members, however, come and go. So each copy also has the history of the membership, `changes`, and copies are compared
+like branches in git. A copy is a *head* unless another copy has all of its changes. If each of two copies has a change
+that the other lacks, they have *diverged*, and only the operator can say which copy is right.
+
+A host's *route* is its address together with the way that SSH takes to it, such as "10.0.0.1 via bastion".
 """
 
 from __future__ import annotations
@@ -39,8 +39,9 @@ class Member:
     roles: tuple[str, ...]
     host_keys: tuple[str, ...] = ()
     settings: Mapping[str, Any] = field(default_factory=dict, hash=False)
-    """The inventory keys that apply to this host. With them, mesosctl can still reach and remove the host after it has
-    been deleted from the inventory.
+    """The host's settings from the inventory.
+
+    They let mesosctl reach and remove the host even after it has been deleted from the inventory.
     """
 
     @property
@@ -54,7 +55,7 @@ class Member:
 
     @property
     def user(self) -> str:
-        """The SSH user for the host, as configured by the operator who stored this revision of the record."""
+        """The SSH user for the host. It comes from the inventory of whichever operator last stored the record."""
         return str(self.settings.get("ssh", {}).get("user", _DEFAULT_USER))
 
     def with_user(self, user: str) -> Member:
@@ -72,9 +73,9 @@ class Author:
 
     user: str
     machine: str = ""
-    """A random token that identifies the control machine's state folder.
+    """A random token that identifies the state folder in which the author's mesosctl caches the record.
 
-    User and host name are not enough: CI jobs share both, but each job may have seen a different copy of the record.
+    The user's and the machine's names would not be enough. CI jobs share both names, but each job has its own cache.
     """
     time: str = ""
 
@@ -116,9 +117,9 @@ class Record:
     learned: Learned = Learned()
     """What was learned from the hosts and is not in the inventory, such as the ZooKeeper ids."""
     edition: int = 1
-    """Which edition (set of default values) applies if the inventory names none.
+    """The number of the set of default settings that applies if the inventory has no key `defaults`.
 
-    It is also 1 for a cluster that has no edition.
+    A cluster that uses no such set at all also has 1 here.
     """
     issued: tuple[Issued, ...] = ()
     """The certificates that were issued to hosts, and have not been revoked."""
@@ -127,11 +128,13 @@ class Record:
     revoked_keys: tuple[str, ...] = ()
     """Public SSH keys that no host may accept any more."""
     other_addresses: tuple[str, ...] = ()
-    """Addresses in the servers' configuration that are not the `address` of a member.
+    """Addresses that appear in the servers' configuration files, but are not the `address` of a member.
 
-    These are the IP addresses of members that the inventory lists by a name or alias, and hosts that were listed but
-    never reached. An earlier release of mesosctl adds members without updating the record, so any other unknown address
-    in the configuration is taken for such a member.
+    They are the IP addresses of members that the inventory lists by a name, and the addresses of hosts that were listed
+    but never reached.
+
+    This list keeps them from being mistaken for unrecorded members. An earlier release of mesosctl adds hosts without
+    updating the record, so any unknown address in the configuration files is taken to be such a host.
     """
 
     @property
@@ -154,7 +157,7 @@ def merge_records(copies: Collection[Record]) -> Record:
     members = {member.address: member for head in reversed(heads) for member in head.members}
     changes = dict.fromkeys(change for head in heads for change in head.changes)
 
-    # These parts only accumulate, so they are taken from all copies.
+    # These parts only ever grow, so they are taken from all copies.
     revoked = merge_revocations(*(copy.revoked for copy in ranked))
     issued = {entry.fingerprint: entry for copy in reversed(ranked) for entry in copy.issued}
     retired = sorted({number for copy in ranked for number in copy.learned.zookeeper.retired})
@@ -183,15 +186,18 @@ def sort_by_address(members: Iterable[Member]) -> tuple[Member, ...]:
 
 
 def _sort_newest_first(copies: Collection[Record]) -> list[Record]:
-    """Return the distinct copies, sorted by their number of changes and then their revision, the highest first.
+    """Return the distinct copies, newest first. More changes count as newer, and then a higher revision does.
 
-    Ties are broken by the JSON text, so that every control machine chooses the same copy.
+    Ties are broken by the JSON text, so that every operator's machine chooses the same copy.
     """
     return sorted(set(copies), key=lambda copy: (len(copy.changes), copy.revision, format_record(copy)), reverse=True)
 
 
 def _find_heads(ranked: Iterable[Record]) -> list[Record]:
-    """Return the copies that are behind no other copy. `ranked` must be sorted newest first."""
+    """Return the heads: the copies whose changes are not all contained in another copy.
+
+    `ranked` must be sorted newest first.
+    """
     heads: list[Record] = []
     for copy in ranked:
         if not any(set(copy.changes) <= set(head.changes) for head in heads):
@@ -210,7 +216,10 @@ def format_record(record: Record) -> str:
 # Cached, because all servers usually send the same text.
 @functools.lru_cache(maxsize=16)
 def parse_record(text: str | bytes) -> Record | None:
-    """Parse a record from JSON. Return None if the text is empty or damaged; the other copies then replace this one."""
+    """Parse a record from JSON. Return None if the text is empty or damaged.
+
+    A damaged copy is not an error, because it can be restored from the other copies.
+    """
     if not text:
         return None
     import msgspec
@@ -222,7 +231,7 @@ def parse_record(text: str | bytes) -> Record | None:
 
 
 def read_cached(state: ClusterState) -> Record | None:
-    """Return the copy that the control machine has cached in this state folder, or None if there is no valid one."""
+    """Return the copy of the record that is cached in this state folder, or None if there is no valid copy."""
     return parse_record("".join(read_lines_or_empty(state.record)))
 
 
@@ -235,8 +244,9 @@ def read_known_routes(state: ClusterState) -> set[str]:
 def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> ClusterState:
     """Return the state folder that most likely belongs to a cluster, since several clusters may have the same name.
 
-    The folder that knows the most of `routes` wins. In a tie, a folder that `mesosctl state import` has filled for this
-    inventory is preferred, and then one that this inventory has used before.
+    `routes` are the routes to the inventory's hosts, and the folder that knows most of them wins. In a tie, prefer a
+    folder that `mesosctl state import` has filled for this inventory, and then a folder that this inventory has used
+    before.
     """
 
     def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
