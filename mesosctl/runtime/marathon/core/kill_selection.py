@@ -1,7 +1,7 @@
 """Chooses which of an app's instances Marathon kills when the app has too many.
 
-`select` is the general rule, as for scaling down or upgrading: it gives up the least useful instances first.
-`select_surplus` is for an app whose unreachable instances have returned after they were replaced. Both are pure
+`select` is the general rule, used for scaling down and upgrading. It picks the least useful instances first.
+`select_surplus` handles a special case: unreachable instances were replaced, and have then returned. Both are pure
 functions.
 """
 
@@ -23,9 +23,9 @@ _CONDITIONS_BY_KILL_ORDER = (
     Condition.STAGING,
     Condition.STARTING,
 )
-"""The conditions of instances that are not running, in the order in which they are killed."""
+"""The conditions (states) of instances that are not running, in the order in which such instances are killed."""
 _HEALTH_BY_KILL_ORDER = (False, None, True)
-"""Unhealthy instances are killed first, then those whose health is unknown, then healthy ones."""
+"""The order in which instances are killed by health: unhealthy (False), unknown (None), healthy (True)."""
 
 
 def select(
@@ -35,16 +35,16 @@ def select(
     preferred: Collection[str] = (),
     healthy: Callable[[Instance], bool | None] = lambda _: None,
 ) -> tuple[Instance, ...]:
-    """Return the `count` instances to kill.
+    """Return the `count` instances to kill. `healthy` returns an instance's health, or None if that is unknown.
 
-    They are chosen in this order:
+    Instances are chosen by these criteria, the most important first:
 
-    1. those whose ids are in `preferred`;
-    2. those that are not running;
-    3. unhealthy ones, and then those whose health is unknown;
-    4. those of another configuration than `app`;
-    5. those in the largest groups of the app's GROUP_BY constraints;
-    6. the youngest or the oldest, as the app's `killSelection` specifies.
+    1. The id is in `preferred`.
+    2. The instance is not running.
+    3. It is unhealthy or, next, its health is unknown.
+    4. It runs another configuration than `app`.
+    5. It is in the largest group of a GROUP_BY constraint, such as the rack with the most instances.
+    6. It is the youngest or the oldest, as the app's `killSelection` specifies.
     """
     current_configuration = config_version(app)
     candidates = sorted(instances, key=lambda i: i.created, reverse=app.killSelection == "YOUNGEST_FIRST")
@@ -83,10 +83,10 @@ def select(
 def select_surplus(
     app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
 ) -> tuple[Instance, ...]:
-    """Return the `count` instances to kill of an app that has too many because replaced ones have returned.
+    """Return the `count` instances to kill after unreachable instances have returned.
 
-    Constraints ignore a replaced instance, so it may violate a constraint when it returns. Such conflicts are resolved
-    first.
+    While an instance was unreachable, its replacement was placed without regard to it. So the two together may now
+    violate a constraint. Instances that resolve such a conflict are chosen first.
     """
     candidates = list(instances)
     chosen: list[Instance] = []
@@ -101,16 +101,17 @@ def _select_least_proven(
 ) -> tuple[Instance, ...]:
     """Choose like `select`, but among running instances of unknown health always take the youngest.
 
-    The health of an instance that has returned may be unknown only because it has not been checked again yet. The
-    health of its younger replacement is unknown because the replacement is still starting.
+    An older instance that has just returned probably works, and has merely not been checked again. Its younger
+    replacement has no health result because it is still starting, so it is the one to kill.
     """
     chosen = select(app, instances, count, healthy=healthy)
 
     def is_unproven(instance: Instance) -> bool:
+        """Return whether the instance runs, but its health checks have no result yet."""
         has_health_checks = instance.app.checked
         return instance.condition is Condition.RUNNING and has_health_checks and healthy(instance) is None
 
-    # Replace the unproven instances that `select` has chosen by as many of the youngest unproven ones.
+    # `select` has chosen some number of instances of unknown health. Take the same number, but the youngest.
     others = [instance for instance in chosen if not is_unproven(instance)]
     unproven_count = len(chosen) - len(others)
     youngest = sorted(filter(is_unproven, instances), key=lambda instance: instance.created, reverse=True)
@@ -120,10 +121,10 @@ def _select_least_proven(
 def _find_conflict(
     app: RunSpec, instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]
 ) -> list[Instance]:
-    """Return a group of instances of which one must be killed to satisfy a constraint, or [] if none must.
+    """Return a group of instances that together violate a constraint, or [] if there is none.
 
-    Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, the result is the group with the fewest working
-    instances.
+    The caller must kill one instance of that group. Only UNIQUE, MAX_PER and CLUSTER are checked. For CLUSTER, the
+    result is the group with the fewest working instances.
     """
     for constraint in app.constraints:
         if constraint.operator not in ("UNIQUE", "MAX_PER", "CLUSTER"):
@@ -148,6 +149,7 @@ def _find_conflict(
 def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], bool | None]) -> int:
     """Count the instances that are running and, if they have health checks, healthy."""
     running = (instance for instance in instances if instance.condition is Condition.RUNNING)
+    # `app.checked` means that the app has health checks.
     return sum(not instance.app.checked or bool(healthy(instance)) for instance in running)
 
 

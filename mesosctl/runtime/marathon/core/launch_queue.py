@@ -1,33 +1,33 @@
 """Marathon's launch queue: launches waiting instances on the resources that the Mesos master offers.
 
-`Launcher` shows each offer to the waiting apps in turn, and launches one instance at a time. Offers that arrive
-together take turns as well, until nothing waits or fits, so that instances spread over the agents. Jobs get what the
-apps leave. This module also keeps each app's backoff after failures, and the statistics for `GET /v2/queue`.
+`Launcher` tries the waiting apps on each offer in rotation, and launches one instance at a time. If several offers
+arrive together, it rotates among the offers too, so that instances spread over the agents. Jobs get what the apps
+leave. This module also keeps each app's backoff after failures, and the statistics for `GET /v2/queue`.
 
-The queue is not stored. It consists of the instances that are Scheduled, should run and are not *held* (kept stopped on
-purpose, as during a backup). So a new leader has the queue as soon as it has loaded the instances. A launch has four
-steps:
+The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled, except
+those that are *held*: kept stopped on purpose, as during a backup. So a new leader has the queue as soon as it has
+loaded the instances. A launch has four steps:
 
-    enqueue    an instance waits; once its app's backoff allows, Marathon asks the master for offers (a *revive*)
-    match      it fits an offer, and becomes Provisioned in memory
-    store      it is written, with the ids of its tasks and its reservation
+    enqueue    the instance waits; after its app's backoff, Marathon asks the master for offers (a *revive*)
+    match      the instance fits an offer, and becomes Provisioned in memory
+    store      the instance is stored, with the ids of its tasks and its reservation
     accept     Marathon asks the master to reserve and to launch
 
-An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent, its *site*. An
-unreachable instance with a site is *stranded*. A *spare* is a reservation that is made without launching a task, so
-that a client can copy data into its volumes first, as for a move or a restore.
+An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent, its *site*. A
+*spare* is a reservation that is made without launching a task, so that a client can first copy data into its volumes.
+Spares are needed to move an instance, or to restore it from a backup.
 
 Invariants:
 
-- The store knows a task or a reservation before the master does. A new leader kills the tasks and releases the
-  reservations that it does not know.
+- A task or a reservation is stored before the master hears of it. A new leader kills any task, and releases any
+  reservation, that is not in the store.
 - Every offer is accepted or declined, because an unanswered offer is withheld from all other frameworks.
-- Whatever needs an offer asks for a revive. The master sends nothing while offers are suppressed, and holds back what
-  was declined.
+- Any code that needs an offer must ask for a revive. Otherwise the master may send none, because Marathon has
+  suppressed offers or has declined those resources before.
 - An app that cannot be launched does not hold up the others: it is skipped, and its exceptions are caught.
 
-The generators here yield so that requests and status updates can run in between. That is why an offer's turns are
-kept as ids, which are looked up again when their turn comes.
+The generators here yield so that requests and status updates can be handled in between. Those may change apps and
+instances, so `_OfferUse` queues only ids, which are looked up again when they are needed.
 """
 
 from __future__ import annotations
@@ -92,52 +92,54 @@ It yields after each candidate that does not fit, because thousands may be waiti
 _EXECUTOR_EXIT_SECONDS = 10.0
 """How long a pod's executor may take to exit after its tasks have ended."""
 _CONFIRM_SECONDS = 10.0
-"""If a spare reservation has not been offered back after this time, it is assumed lost and is made again."""
+"""The master confirms a reservation by offering it. A spare that is not offered within this time is made again."""
 _USED_REFUSE_SECONDS = 0.0
-"""For how long the rest of an accepted offer is refused: not at all, because the next instance may fit."""
+"""For how long Marathon refuses the unused rest of an accepted offer. It is 0, because the next instance may fit."""
 _LAUNCHES_PER_BATCH = 100
-"""The most launches on one batch of offers, unless `_LAUNCHES_PER_BATCHED_OFFER` allows more.
+"""The limit on the launches from one batch of offers, unless `_LAUNCHES_PER_BATCHED_OFFER` allows more.
 
-Then other work gets its turn, and a revive brings the rest of the offers back.
+The limit lets other work run. Afterwards, Marathon asks for the unused resources to be offered again.
 """
 _LAUNCHES_PER_BATCHED_OFFER = 5
-"""A large batch may have this many launches for each of its offers."""
+"""A large batch of offers is limited to this many launches, times the number of offers."""
 _MAX_OFFERS_KEPT = 5
 """How many declined offers the statistics of an app keep."""
 _SECRET_RETRY_SECONDS = 1.0
 _LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
-"""The size at which an offer takes no more launches, because the master refuses a call of more than 32 MiB.
+"""Once the launches on an offer have this total size, no more are added. The master refuses calls over 32 MiB.
 
-The rest of the offer comes back at once.
+The master then offers the unused resources again at once.
 """
 _OPERATIONS_PER_OFFER = 200
-"""The most operations on one offer, which keeps the call within the master's limits."""
+"""The limit on the operations on one offer. It keeps the call within the master's limits."""
 _MAX_AGENTS_KEPT = 1000
-"""For how many agents the statistics of an app keep the reasons why their last offer was declined."""
+"""An app's statistics keep the reasons for the last declined offer of at most this many agents."""
 
 
 @dataclass
 class _OfferUse:
-    """An offer that is being filled: the operations collected so far, and what is left of it."""
+    """An offer that is being filled with launches: the operations collected so far, and the remaining resources."""
 
     remaining: RemainingOffer
     turns: deque[str]
-    """The ids of the apps that may still launch an instance on it, in the order of their turns."""
+    """The ids of the apps that may still launch an instance on this offer, in the order in which they are tried."""
     operations: list[Offer.Operation]
     site_turns: deque[str]
-    """The ids of the instances that may still reserve a spare on it."""
+    """The ids of the instances that may still reserve a spare on this offer."""
     launched: list[Instance] = field(default_factory=list)
-    """The instances that were launched on it, or got a spare on it."""
+    """The instances that were launched on this offer, or got a spare on it."""
     launch_bytes: int = 0
     suits_jobs: bool = True
-    """False once no waiting job has fitted into what is left."""
+    """Whether jobs are still worth trying. It becomes False when no waiting job fits into the remaining resources."""
     is_first_round: bool = True
-    """In the first round, an app with `GROUP_BY` passes up the offer if its group already has an instance.
+    """Whether the apps are being tried on this offer for the first time.
 
-    `GROUP_BY` knows only the groups that have an instance, so this gives the offers of other groups their chance.
+    In the first round, an app with `GROUP_BY` skips the offer if the agent's group, such as its rack, already has an
+    instance. The constraint by itself only compares the groups that have instances. Skipping gives an offer from a
+    group without instances the chance to be used first.
     """
     is_exclusive: bool = False
-    """Whether it has a launch that must be the only one in its call to the master."""
+    """Whether the offer has a launch that must be the only operation in its call to the master."""
 
     @property
     def is_full(self) -> bool:
@@ -170,7 +172,7 @@ class Launcher:
         self._secrets = secrets
 
         self._lacking_secrets: set[str] = set()
-        """Apps that passed up an offer because a secret was unavailable."""
+        """The ids of the apps that could not use an offer because a secret was unavailable."""
         self.matcher = Matcher(options, random)
         self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers)
         self.faults = Faults(clock)
@@ -194,7 +196,7 @@ class Launcher:
         self._unconfirmed: set[str] = set()
         """Ids of the spare reservations that were made less than `_CONFIRM_SECONDS` ago."""
         self._checked_early: set[str] = set()
-        """Ids of the instances whose next launch follows a hold."""
+        """The ids of the instances that are restarting after a hold. See `check_early`."""
 
     # The queue.
 
@@ -203,23 +205,28 @@ class Launcher:
         self._want_offers(self._backoff.until(app))
 
     def check_early(self, instance: Instance) -> None:
-        """Let the instance's next task pass its health check before the default delay has ended."""
+        """Let the instance's next task pass its health check before the default delay has ended.
+
+        This shortens the downtime of an instance that was held stopped.
+        """
         self._checked_early.add(instance.id)
 
     def release(self, reservation: Reservation) -> None:
-        """Give up a reservation that no instance needs any more, once it is offered."""
+        """Release a reservation that no instance needs any more. That happens when the master next offers it."""
         self._unneeded[reservation.id] = reservation
         self._want_offers()
 
     def abandon(self, reservation: Reservation) -> None:
-        """Stop asking for offers to release a reservation whose agent may never make one."""
+        """Stop asking for offers in order to release this reservation, because its agent may never make an offer
+        again.
+        """
         self._unneeded.pop(reservation.id, None)
 
     def look_for_reservation(self) -> None:
-        """Ask for offers, because an existing reservation must be seen in one.
+        """Ask for offers, in the hope that they contain an existing reservation.
 
-        Only an offer shows that the host of an unreachable instance with volumes is back, or allows an abandoned
-        reservation to be released.
+        Only such an offer shows that the host of an unreachable instance with volumes is back. An abandoned
+        reservation, too, can be released only when it is offered.
         """
         self._want_offers()
 
@@ -230,8 +237,8 @@ class Launcher:
     def look_for_unknown_reservation(self) -> None:
         """Ask for offers, because a task without an instance has ended, as happens after a restore.
 
-        That task's volumes are then released now, rather than whenever offers are next wanted. A pod's executor holds
-        the volumes a little longer than its tasks, so offers are requested a second time.
+        Marathon can then release that task's volumes right away. A pod's executor holds the volumes a little longer
+        than the pod's tasks, so offers are requested a second time after a delay.
         """
         # Without a principal, Marathon makes no reservations.
         if self._options.principal:
@@ -239,7 +246,10 @@ class Launcher:
             self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
 
     def find_stranded_in_offers(self, offers: Sequence[Offer]) -> list[Instance]:
-        """Return the unreachable instances whose reservations are in these offers, so their tasks must have ended."""
+        """Return the unreachable ("stranded") instances whose reservations are in these offers.
+
+        A reservation is offered only if no task uses it, so the tasks of these instances must have ended.
+        """
         stranded = self._instances.stranded
         if not stranded:
             return []
@@ -247,7 +257,7 @@ class Launcher:
         return [stranded[id] for id in sorted(offered) if id in stranded]
 
     def on_connected(self, framework_id: str, region: str | None) -> None:
-        """Resume asking for offers, now that Marathon has subscribed to a master. `region` is the master's."""
+        """Resume asking for offers, now that Marathon has subscribed to a master. `region` is that master's region."""
         self._framework_id, self.matcher.region = framework_id, region
         self._connected, self._suppressed = True, False
         self._revives.reset()
@@ -275,7 +285,9 @@ class Launcher:
         self.faults.forget(app_id)
 
     def set_aside_reason(self, app: RunSpec) -> str | None:
-        """Return why Marathon cannot launch this app at all (see `set_aside.py`), or None if it can."""
+        """Return why Marathon has set this app aside and cannot launch it at all, or None if the app is not set
+        aside.
+        """
         return self._reviews.review(app).defect or self.faults.reason(app.id)
 
     def reset_delay(self, app_id: str) -> None:
@@ -316,7 +328,9 @@ class Launcher:
         return self._clock.now() - max(instance.since, self._get_backoff_end(app), self._attempts.last_used(app_id))
 
     def list_declined_offers(self, app_id: str) -> list[DeclinedOffer]:
-        """Return the last offer of each agent, if it was declined for the configuration that is waiting now."""
+        """Return each agent's last offer, if that offer did not fit the definition that the app is waiting to
+        launch.
+        """
         if self._instances.next_waiting(app_id) is None:
             return []
         return self._attempts.list_declined_offers(self._get_waiting_definition(app_id))
@@ -340,7 +354,10 @@ class Launcher:
         return self._definition(instance)
 
     def _want_offers(self, delay_ends: float = 0.0) -> None:
-        """Ask for a revive, if connected. `delay_ends` is the end of the backoff of the app that needs it."""
+        """Ask for a revive, if Marathon is connected.
+
+        If an app needs the offers only after its backoff, `delay_ends` is the time at which the backoff ends.
+        """
         if self._connected:
             self._revives.request(delay_ends)
 
@@ -357,21 +374,24 @@ class Launcher:
     # Offers.
 
     def handle_offers(self, offers: Sequence[Offer]) -> None:
-        """Launch what fits on these offers, and decline the others. Other work gets its turn between many launches."""
+        """Launch what fits on these offers, and decline the unused offers.
+
+        If there is much to launch, the work continues after this method has returned.
+        """
         # Run the generator to its end, and pause it whenever it has kept the event loop busy for long.
         each_in_turn(self._clock, lambda _: None, self._use_offers(offers))
 
     def _use_offers(self, offers: Sequence[Offer]) -> Iterator[None]:
-        """Fill a batch of offers with launches, accept those that were used, and decline the others.
+        """Fill a batch of offers with launches, accept the offers that were used, and decline the others.
 
         Afterwards, suppress offers if nothing is waiting, or ask for more if some are needed. The generator yields
-        after each attempt and each answer to the master.
+        after each attempt, and after each accepted offer.
         """
         revives_before = self._revives.sent
         uses = [self._prepare_offer(offer) for offer in offers]
         launches_left = max(_LAUNCHES_PER_BATCH, _LAUNCHES_PER_BATCHED_OFFER * len(uses))
 
-        # One launch per offer and round spreads the instances over the agents.
+        # Each round puts at most one launch on each offer, which spreads the instances over the agents.
         has_progressed = True
         while has_progressed:
             has_progressed = False
@@ -380,7 +400,8 @@ class Launcher:
                     self._spreading.remember_offer(use.remaining)
                     launches_left -= 1
                     has_progressed = True
-                # An app may have passed up the offer in the first round, so there is always a second round.
+                # An app with `GROUP_BY` may have skipped the offer in the first round, so there is always a second
+                # round.
                 if use.is_first_round:
                     use.is_first_round = False
                     has_progressed = True
@@ -400,8 +421,9 @@ class Launcher:
             self._suppress_if_idle()
 
         def on_offers_answered() -> None:
-            # The master may not offer the rest of these resources again without another revive. That matters if
-            # launches had to stop at the limit, or if a revive was sent while Marathon still held these offers.
+            # The master may not offer the unused resources again by itself. So ask for another revive if the launches
+            # had to stop at the limit. Also ask if a revive was sent while Marathon held these offers, because that
+            # revive could not bring them.
             has_revived_meanwhile = self._revives.sent != revives_before
             if (not launches_left or has_revived_meanwhile) and not self._suppressed:
                 self._want_offers()
@@ -410,7 +432,7 @@ class Launcher:
         if len(unused) == len(uses):
             on_offers_answered()
         else:
-            # Wait for the store, so that this runs after the accepts, which wait for it too.
+            # The offers are accepted only when the instances are stored. Wait for the store too, to run after that.
             self._effects.persist((), on_offers_answered)
 
     def _suppress_if_idle(self) -> None:
@@ -429,7 +451,7 @@ class Launcher:
         return bool(self._unneeded or instances.stranded or instances.needing_site or self.resizer.wants_offers)
 
     def _decline(self, offers: Sequence[Offer]) -> None:
-        """Decline offers. An agent under maintenance is refused only until its window closes."""
+        """Decline offers. An agent under maintenance is refused only until its maintenance window ends."""
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
@@ -460,13 +482,14 @@ class Launcher:
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
         """Confirm the spare reservations whose volumes appear in an offer.
 
-        An instance that is not moving has no other reservation, so the spare becomes its site.
+        A moving instance keeps the confirmed spare beside its current site. Any other instance has no site yet, so the
+        spare becomes its site.
         """
         for reservation_id, resources in remaining.reserved.items():
             instance = self._instances.find_by_spare(reservation_id)
             if instance is None or instance.spare is None or not instance.needs_site:
                 continue
-            # The reservation alone is not enough: a client will copy data into the volumes of a confirmed site.
+            # The volumes must exist too, and not only the reservation, because a client will copy data into them.
             if find_volumes(resources, instance.spare.reservation) is None:
                 continue
 
@@ -478,7 +501,9 @@ class Launcher:
             self._instances.put(confirmed, quiet=True)
 
     def _place_one(self, use: _OfferUse) -> _Attempts:
-        """Put one more thing on an offer: a spare reservation, else an instance, else a run of a job."""
+        """Add one more thing to an offer. A spare reservation has priority, then an instance, and then a run of a
+        job.
+        """
         if self._reserve_one(use):
             return True
         if (yield from self._launch_one(use)):
@@ -486,10 +511,11 @@ class Launcher:
         return (yield from self._launch_job(use))
 
     def _reserve_one(self, use: _OfferUse) -> bool:
-        """Reserve a spare for one instance on the offer, and return whether there was one that fits."""
+        """Reserve a spare for one instance on the offer. Return False if no waiting instance fits."""
         while use.site_turns and not use.is_full:
             instance = self._instances.needing_site.get(use.site_turns.popleft())
-            # A new reservation shows only in a later offer. Until then, every offer would get another one.
+            # Skip an instance whose spare was only just made. The spare shows up only in a later offer, and until then
+            # the instance would get another spare on every offer.
             if instance is None or (instance.spare and instance.spare.reservation.id in self._unconfirmed):
                 continue
             with self.faults.contain_errors(instance.app_id, "reserve its volumes"):
@@ -509,8 +535,8 @@ class Launcher:
         if not isinstance(match, Match):
             return False
 
-        # Each attempt has its own id. If a reservation that was assumed lost appears after all, it is released as
-        # unknown.
+        # Each attempt has its own id. So if a reservation that was assumed lost appears after all, no instance owns it,
+        # and it is released.
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
@@ -530,16 +556,17 @@ class Launcher:
             self._want_offers()
 
     def _launch_one(self, use: _OfferUse) -> _Attempts:
-        """Give the apps their turns on an offer until one launches an instance, and return whether one did.
+        """Try the waiting apps on an offer until an app launches an instance. Return whether that happened.
 
-        An app loses its turn on this offer unless `_launch` gives it another.
+        An app that has been tried is taken out of `use.turns`. `_launch` puts the app back if it should be tried again.
         """
         if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
             use.turns.clear()
 
         for _ in range(len(use.turns)):
             app_id = use.turns.popleft()
-            # Prefer an instance whose reservation is in this offer, or it would wait behind one whose agent is down.
+            # Prefer an instance whose reservation is in this offer. Otherwise it could wait forever behind an instance
+            # whose agent is down.
             instance = self._instances.next_waiting(app_id, use.remaining.reserved)
             if instance is None:
                 continue
@@ -557,14 +584,16 @@ class Launcher:
         return False
 
     def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
-        """Add the launch of this instance to the offer if it fits, and return whether it did.
+        """Add the launch of this instance to the offer if the instance fits, and return whether it was added.
 
-        An instance of an app with volumes also gets its reservation here. The app gets another turn on the offer if the
-        instance was launched, or was only postponed in order to spread the app over `GROUP_BY` groups. If this raises,
-        the offer is left as it was.
+        An instance of an app with volumes also gets its reservation here. If this method raises, the offer is left as
+        it was.
+
+        The app is put back into `use.turns` after a launch. It is also put back if the launch was only postponed, in
+        order to spread the app over its `GROUP_BY` groups.
         """
-        # The master may refuse a definition that is over the usual limits, and with it the rest of the call. So such a
-        # launch must be alone on its offer.
+        # The master may refuse a definition that is over the usual limits, and would then refuse the whole call. So
+        # such a launch must be alone on its offer.
         is_oversized = self._reviews.review(app).is_oversized
         if is_oversized and use.operations:
             return False
@@ -583,15 +612,15 @@ class Launcher:
 
         match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
-            # Only an offer that is still whole is recorded. The rest that other launches have left would make the agent
-            # look too small in the app's diagnosis.
+            # Record the offer only if nothing has been launched on it. The leftovers of other launches would make the
+            # agent look too small in the app's diagnosis.
             if not use.launched:
                 attempt.record_unused_offer(app, remaining, match, now)
             if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
-                # It may fit once other groups have grown.
+                # The offer may fit in a later round, once other groups have got more instances.
                 use.turns.append(app.id)
             return False
-        # The offer fits, but an agent in a group without instances may make a better one soon.
+        # The offer fits. But if an agent in a group without instances may soon make an offer, wait for that.
         if not instance.reservation and self._spreading.should_pass_up(app, remaining, placed):
             use.turns.append(app.id)
             return False
@@ -616,9 +645,9 @@ class Launcher:
         return True
 
     def _resolve_secrets(self, app: RunSpec) -> SecretValues | None:
-        """Return the values of the app's secrets, or None if one is unavailable.
+        """Return the values of the app's secrets, or None if any secret is unavailable.
 
-        In that case the secrets are retried periodically, and the app asks for offers once they are available again.
+        In that case the secrets are retried periodically. Once they are available again, the app asks for offers.
         """
         try:
             return self._secrets.resolve(app)
@@ -653,7 +682,7 @@ class Launcher:
     def _accept(self, use: _OfferUse) -> None:
         """Store the instances that were placed on an offer, and then accept the offer.
 
-        In the other order, a later leader might not know the tasks that the master has launched.
+        If the offer were accepted first and this leader died, the next leader would not know the launched tasks.
         """
         offers, operations = (use.remaining.offer,), use.operations
         # Store the current version of each instance, because a request may have changed it since it was placed.
@@ -663,9 +692,9 @@ class Launcher:
         )
 
     def _release_unneeded(self, remaining: RemainingOffer) -> Iterator[Offer.Operation]:
-        """Yield the operations that release the offered reservations which no instance needs.
+        """Yield the operations that release each offered reservation that no instance needs.
 
-        A reservation may be offered in several parts, with its volumes in the last.
+        The master may offer a reservation in several parts. The last part contains the volumes.
         """
         for id, resources in remaining.reserved.items():
             if not self._instances.reserves(id):
@@ -741,6 +770,7 @@ class Launcher:
 def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
     """Return whether the instance's spare reservation may be made on this agent.
 
+    A hold or a move can ask for a particular host, where "" means any host. A move must also leave the current host.
     Hosts are compared rather than agent ids, because a host can return as a new agent.
     """
     if instance.move is None:
@@ -760,7 +790,7 @@ def _make_task_records(spec: RunSpec, instance: Instance, match: Match, now: flo
                 container=container.name,
                 since=now,
             )
-            # The first allocation is that of the pod's executor.
+            # Skip the first allocation, which is for the pod's executor.
             for container, allocation in zip(spec.containers, match.allocations[1:], strict=True)
         )
     return (InstanceTask(id=instance.task_id, staged_at=now, ports=match.ports, since=now),)
@@ -777,8 +807,8 @@ class _Delay(NamedTuple):
 class LaunchDelays:
     """The backoff: delays the next launch of an app after its tasks have failed.
 
-    A delay belongs to one configuration of an app: scaling keeps it, and any other change starts without one. Times are
-    on the monotonic clock.
+    A delay belongs to one configuration of an app. Scaling the app keeps the delay. After any other change, the app
+    starts without a delay. Times are on the monotonic clock.
     """
 
     def __init__(self) -> None:
@@ -793,7 +823,8 @@ class LaunchDelays:
         """Lengthen the app's delay after a failure, and return the earliest time of its next launch."""
         last = self._delays.get(_make_delay_key(app))
         longest = float(app.maxLaunchDelaySeconds)
-        # After a long quiet time the delay starts over, or rare failures would add up to the longest one.
+        # After a long time without failures, the delay starts over. Otherwise rare failures would add up to the
+        # maximum.
         if last is None or now > last.until + longest:
             seconds = float(app.backoffSeconds)
         else:
@@ -825,14 +856,14 @@ class LaunchAttempt:
         self._last_unused: float | None = None
         self.last_used: float | None = None
         self._declined_counts: Counter[Reason] = Counter()
-        """The number of declined offers, counted under the first reason of each."""
+        """How many offers were declined for each reason. An offer counts only under its first reason."""
         self._reasons_by_agent: dict[str, tuple[Reason, ...]] = {}
-        """Why the last offer of each agent was declined, by agent id. It is empty for an offer that was used."""
+        """Why the last offer of each agent was declined, by agent id. The tuple is empty if that offer was used."""
         self._offers: dict[str, UnusedOffer] = {}
         """The last few declined offers by agent id, oldest first."""
         self.configuration = ""
         self.declined: dict[str, DeclinedOffer] = {}
-        """The last offer of each agent that did not suit `configuration`."""
+        """The last offer of each agent, if it did not fit the app's version `configuration`."""
 
     def record_used_offer(self, agent_id: str, now: float) -> None:
         self._processed += 1
@@ -843,7 +874,7 @@ class LaunchAttempt:
     def record_unused_offer(
         self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float
     ) -> None:
-        """Count an offer that did not fit the app, and remember it and the reasons as its agent's latest."""
+        """Count an offer that did not fit the app. Remember the offer and the reasons as the latest from its agent."""
         offer = remaining.offer
         if self.configuration != config_version(app):
             self.configuration, self.declined = config_version(app), {}
@@ -899,7 +930,7 @@ class LaunchAttempts:
         return (attempt and attempt.last_used) or 0.0
 
     def list_declined_offers(self, app: RunSpec) -> list[DeclinedOffer]:
-        """Return the last offer of each agent that was declined for this configuration of the app."""
+        """Return each agent's last offer, if it was declined for this configuration of the app."""
         attempt = self._attempts.get(app.id)
         return list(attempt.declined.values()) if attempt and attempt.configuration == config_version(app) else []
 
@@ -911,9 +942,10 @@ class LaunchAttempts:
 
 
 def _summarize_rejections(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
-    """Return two numbers for each reason: the offers declined for it, and those that passed all earlier reasons.
+    """Return for each reason how many offers it has rejected, and how many offers it was tested on.
 
-    The reasons are taken in the order of `Reason`. `processed` is the number of all offers.
+    The reasons are tested in the order of `Reason`, and a rejected offer is not tested further. `processed` is the
+    total number of offers.
     """
     summary = {}
     for reason in Reason:

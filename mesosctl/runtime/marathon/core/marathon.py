@@ -1,23 +1,16 @@
 """The entry point of Marathon's core, where API requests and the master's events come in.
 
 Marathon is the scheduler that keeps apps and pods running on Mesos. The class `Marathon` holds the tree of groups with
-all definitions, connects the other parts of this package, and passes each request, offer, status update and probe
-result to the right part. It does no I/O, but acts through `MarathonEffects`.
+all definitions ("specs"), and connects the other parts of this package. It passes each request, offer, status update
+and result of a check to the right part. It does no I/O itself, but calls `MarathonEffects` for that.
 
-Every change adds the apps that it concerns to the reconcile queue. For each queued app, the reconciler then compares
-the desired state with the app's instances, and decides what to launch and what to kill. That is not to be confused with
-reconciling *tasks*, which is Mesos' term for asking the master about their status.
+Every change adds the affected apps to the reconcile queue. For each queued app, the reconciler then compares the
+desired state with the app's instances, and decides what to launch and what to kill. This differs from reconciling
+*tasks*, which is Mesos' term for asking the master about their status.
 
-Words used here:
-
-    instance        one copy of an app or a pod, which gets a new task whenever its task ends
-    configuration   a version of an app's definition that ignores changes of the number of instances
-    resident        an app with persistent volumes, whose instances each have a reservation on one agent
-    checked         `app.checked` means that the app has health checks
-    probe           a single request to a task or its host, as for a health check
-    ingress, VIP    the cluster's load balancer, and a virtual IP address; both send clients to tasks
-    fallback        an unreachable instance that was replaced, but to which clients may still be sent
-    record          what is kept of an unreachable instance after its removal, since its task may still be running
+An *instance* is one copy of an app or a pod, and gets a new task whenever its task ends. An app's *configuration* is
+its definition without the number of instances. A *resident* app has persistent volumes. Clients reach tasks through the
+*ingress*, which is the cluster's load balancer, or through DNS names and virtual IP addresses (VIPs).
 """
 
 from __future__ import annotations
@@ -110,9 +103,9 @@ from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 _OVERDUE_SECONDS = 30.0
 """How often Marathon looks for launches that take too long, and asks the master about unreachable tasks."""
 _MIN_BATCH_SIZE = 100
-"""How many instances of an app are added or stopped in one batch, at least, before other work gets its turn."""
+"""An app's instances are added or stopped in batches of at least this size. Other work runs between the batches."""
 _BATCHES_PER_APP = 20
-"""A large app gets larger batches, about this many, because each batch needs a pass over all its instances."""
+"""A large app is handled in about this many batches, because each batch needs a pass over all its instances."""
 _replace = msgspec.structs.replace
 
 
@@ -122,8 +115,9 @@ class PlannedUpdate(NamedTuple):
     deployment: Deployment
     changes: list[StateChange]
     apps: dict[str, App]
-    """The apps of the new tree, by id. `specs` has its pods too."""
+    """The apps of the new tree, by id."""
     specs: dict[str, RunSpec]
+    """The apps and the pods of the new tree, by id."""
     returned: Collection[str]
     """The ids of the apps that are rolled back to an earlier definition."""
 
@@ -131,8 +125,8 @@ class PlannedUpdate(NamedTuple):
 class Marathon:
     """The state and the decisions of the leading Marathon.
 
-    Everything happens within calls of these methods and of the clock's timers, and none of them blocks. Wherever a
-    method takes `by`, that is the user to whom the history attributes the change.
+    All work happens in calls of these methods or in the clock's timers, and never blocks. A parameter `by` is the name
+    of the user who makes a change, for the app's history.
     """
 
     def __init__(
@@ -238,6 +232,7 @@ class Marathon:
         self._set_root(snapshot.root)
         self._version = snapshot.root.version or format_version(self._clock.now())
         self.history.load(snapshot.histories)
+        # Some stored instances are only records of replaced tasks that may still be running. They are kept apart.
         instances = [instance for instance in snapshot.instances if not is_record(instance)]
         self._instances.load(instances)
         self._replaced.load(filter(is_record, snapshot.instances))
@@ -291,7 +286,7 @@ class Marathon:
         return self._instances.all() if app_id is None else self._instances.list_by_app(app_id)
 
     def find_instance(self, task_id: str) -> Instance | None:
-        """Return the instance that has this id, or whose current or next task has it."""
+        """Return the instance with this id. The id may also be the id of the instance's current or next task."""
         instances = self._instances
         return instances.find_by_task(task_id) or instances.get(task_id) or instances.find_by_next_task(task_id)
 
@@ -299,7 +294,7 @@ class Marathon:
         return existing_sizes(self._instances.list_by_app(app.id))
 
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
-        """Return the latest result of each of the instance's health checks, or None for a check without one."""
+        """Return the latest result of each of the instance's health checks. A check without a result yields None."""
         return self._health.get_results_for_clients(instance)
 
     def healthy(self, instance: Instance) -> bool | None:
@@ -330,14 +325,16 @@ class Marathon:
         return instance.goal is not Goal.RUNNING or self._lifecycle.kills.pending(instance.task_id)
 
     def upstream_state(self, instance: Instance) -> UpstreamState | None:
-        """Return how the ingress and VIPs may use an instance, or None if it must get no requests.
+        """Return how the ingress and VIPs may use an instance, or None if the instance must get no requests.
 
-        It is "ready" if it has passed its checks, and "unknown" if it has not passed them yet. It is "unreachable" if
-        it fails them or its agent is lost, but it may still be serving.
+        - "ready": the instance has passed its checks.
+        - "unknown": it has not passed them yet.
+        - "unreachable": it fails its checks or its agent is lost, but it may still be serving.
         """
         if instance.task is None or self.is_leaving(instance):
             return None
         if instance.condition is Condition.RUNNING:
+            # `app.checked` means that the app has health checks.
             healthy = self.healthy(instance) if instance.app.checked else True
             if healthy is not False:
                 return "ready" if healthy and self.passes_readiness(instance) else "unknown"
@@ -346,9 +343,10 @@ class Marathon:
         return "unreachable" if self._may_serve(instance) else None
 
     def instances_in_dns(self, app_id: str) -> list[Instance]:
-        """Return the instances that an app's DNS names list: the running ones, and unreachable ones if none is ready.
+        """Return the instances whose addresses an app's DNS names resolve to.
 
-        A running instance is listed before it is ready, because it may need its own name in order to become ready.
+        These are the running instances, even before they are ready, because an instance may need its own name in order
+        to become ready. If no instance is ready, unreachable instances that may still be serving are added.
         """
         instances = [instance for instance in self._instances.list_by_app(app_id) if not self.is_leaving(instance)]
         running = [instance for instance in instances if instance.condition is Condition.RUNNING]
@@ -358,7 +356,7 @@ class Marathon:
         return running
 
     def note_ingress(self) -> None:
-        """Note that the cluster has an ingress, so that tasks are taken out of it before they are killed."""
+        """Note that the cluster has an ingress. Tasks are then taken out of the ingress before they are killed."""
         self._lifecycle.kills.note_ingress()
 
     @property
@@ -366,9 +364,7 @@ class Marathon:
         return self._lifecycle.kills.has_ingress
 
     def note_names(self) -> None:
-        """Note that the cluster has DNS names and VIPs, so that tasks are taken out of the VIPs before they are
-        killed.
-        """
+        """Note that the cluster has DNS names and VIPs. Tasks are then taken out of the VIPs before they are killed."""
         self._lifecycle.kills.note_names()
 
     @property
@@ -419,8 +415,8 @@ class Marathon:
         """Apply `change` to the current tree of groups, and start and return the deployment of the result.
 
         The root and all changed apps get the deployment's version. The apps in `restart` are restarted even if they are
-        unchanged. `kills` maps app ids to the instances to kill first if that app is scaled down. A deployment without
-        steps is done when this returns.
+        unchanged. For an app that is scaled down, `kills` maps its id to the instances to kill first. A deployment
+        without steps is done when this method returns.
 
         Raise LockedError, TooManyDeploymentsError or ValidationError if the change is refused. Exceptions from `change`
         pass through.
@@ -458,8 +454,8 @@ class Marathon:
     ) -> Deployment | None:
         """Kill the tasks or instances with these ids. By default, they are replaced and the result is None.
 
-        With `scale`, their apps are scaled down instead, and that deployment is returned; this can raise as
-        `update_root` does. With `wipe`, the instances are removed along with their reservations.
+        With `scale`, their apps are scaled down instead, and the resulting deployment is returned. That can raise the
+        same errors as `update_root`. With `wipe`, the instances are removed along with their reservations.
         """
         instances = {i.id: i for i in map(self.find_instance, ids) if i is not None}
         if scale:
@@ -481,7 +477,7 @@ class Marathon:
     def on_connected(self, region: str | None = None, framework_id: str = "") -> None:
         """Reconcile all tasks and resume launches and kills, now that Marathon has subscribed to a master.
 
-        `region` is the master's region. Apps run there unless they ask for another one.
+        `region` is the master's region. Apps run in that region unless they ask for another.
         """
         self._connected, self._connected_at = True, self._clock.monotonic()
         self._lifecycle.on_connected()
@@ -496,8 +492,11 @@ class Marathon:
         self.agents.on_disconnected()
 
     def handle_offers(self, offers: Sequence[Offer]) -> None:
-        """Accept or decline each of these offers. That happens at once, unless there is much to launch."""
-        # If the reservation of an unreachable instance is on offer, its task has ended. `kill` gives that task up.
+        """Accept or decline each of these offers. If there is much to launch, that continues after this method
+        returns.
+        """
+        # If the reservation of an unreachable instance is offered, its task has ended. `kill` stops waiting for the
+        # task.
         for instance in self._launcher.find_stranded_in_offers(offers):
             self._lifecycle.kill(instance)
         self._review_lost_tasks(offers)
@@ -542,10 +541,11 @@ class Marathon:
         """Validate a change from the tree `old` to the tree `new`, and return the plan for it.
 
         This assigns service ports and versions, and raises ValidationError if the change is invalid. `returned` has the
-        ids of the apps that are rolled back; for the other options, see `update_root`.
+        ids of the apps that are rolled back. `update_root` describes the other options.
 
-        Planning takes time in proportion to the tree, but changes nothing, so it may run in another thread. Every
-        reason to refuse an update belongs here or in `find_overridden`, because a dry run stops after these two.
+        Planning takes time in proportion to the size of the tree. It changes nothing, so it may run in another thread.
+        A dry run calls only this method and `find_overridden`, so every reason to refuse an update must be checked in
+        one of the two.
         """
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
@@ -569,10 +569,10 @@ class Marathon:
         )
 
     def find_overridden(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
-        """Return the ids of the running deployments that a new one would replace.
+        """Return the ids of the running deployments that `deployment` would cancel.
 
-        Raise LockedError if there are any and `force` is not set, and TooManyDeploymentsError if there is no room for
-        another deployment.
+        Raise LockedError if there are any and `force` is not set. Raise TooManyDeploymentsError if the limit on running
+        deployments is reached.
         """
         locking = self._deployments.find_locking_ids(deployment.affected)
         if locking and not force:
@@ -584,8 +584,8 @@ class Marathon:
     def commit_update(self, planned: PlannedUpdate, *, force: bool, by: str | None = None) -> Deployment:
         """Carry out an update that was planned from the current tree, and return its deployment.
 
-        The deployments that it overrides are cancelled. The new deployment begins once it is stored. Raise as
-        `find_overridden` does.
+        Running deployments of the same apps are cancelled. The new deployment begins once it is stored. This can raise
+        the same errors as `find_overridden`.
         """
         deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
         assert deployment.original is self._root
@@ -669,7 +669,7 @@ class Marathon:
         return self._update(change, force=force, kills=by_app, by=by)
 
     def _has_stale_instances(self, app: RunSpec) -> bool:
-        """Return whether the app has instances of another configuration."""
+        """Return whether the app has instances whose configuration differs from `app`."""
         configuration = config_version(app)
         return any(config_version(instance.app) != configuration for instance in self._instances.list_by_app(app.id))
 
@@ -724,7 +724,8 @@ class Marathon:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
-                # This keeps an instance that has volumes, and removes any other.
+                # `suspend` keeps an instance that has volumes, so that it can be resumed. It removes any other
+                # instance.
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launch_count, batch_size))
 
@@ -734,7 +735,7 @@ class Marathon:
             self._deployments.on_app_done(app_id)
 
     def _stop_instance_to_make_room(self, desired: DesiredState) -> None:
-        """Stop one old instance if it keeps a new one from fitting (see `giving_way.py`)."""
+        """Stop one old instance if it leaves no room for a new instance (see `giving_way.py`)."""
         seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
         if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
             message = f"instance on {instance.agent.host} stopped to make room for its successor"
@@ -742,7 +743,10 @@ class Marathon:
             self._lifecycle.stop(instance)
 
     def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
-        """Return whether an instance that is to be replaced is waiting for its reservation to grow."""
+        """Return whether an old instance cannot be replaced yet, because its reservation is too small.
+
+        As a side effect, this starts to resize the reservations that must grow.
+        """
         resizer, configuration = self._launcher.resizer, config_version(desired.app)
         resizer.review(desired.app.id, is_deploying=bool(self.list_deployment_ids(desired.app.id)))
         old = (instance for instance in instances if instance.task and config_version(instance.app) != configuration)
@@ -751,8 +755,9 @@ class Marathon:
     def _count_room_in_queue(self, app_id: str) -> int:
         """Return how many more of the app's instances may be added to the launch queue.
 
-        A stored app may be over the limits on instances. It may still have up to `_MIN_BATCH_SIZE` instances in the
-        queue, and its other instances are added as those are launched.
+        The limits on the number of instances also limit the queue. An app that is already stored may exceed these
+        limits, and must still make progress. So every app may have `_MIN_BATCH_SIZE` instances in the queue. More are
+        added as those are launched.
         """
         limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
         room = min(
@@ -762,17 +767,19 @@ class Marathon:
         return max(0, room, _MIN_BATCH_SIZE - waiting)
 
     def _add_instances(self, desired: DesiredState, count: int) -> None:
-        """Add `count` instances to the launch queue, reusing suspended ones before creating new ones."""
+        """Add `count` instances to the launch queue. Suspended instances are reused before new instances are
+        created.
+        """
         if not count:
             return
 
         app, now = desired.app, self._clock.now()
-        # A deployment waits for the instances that were created at or after its version, which is a timestamp. Versions
-        # may run ahead of the clock, so the creation time must not be earlier than the latest version.
+        # A deployment waits only for instances whose creation time is at or after its version, which is a timestamp. A
+        # version can be slightly ahead of the clock. So never use an earlier time than the latest version.
         created = max(now, parse_version(self._version))
 
         stopped = [instance for instance in self._instances.list_by_app(app.id) if instance.goal is Goal.STOPPED]
-        # In an upgrade, reuse the instances that it has just stopped rather than others with older data.
+        # In an upgrade, reuse the most recently stopped instances, because their volumes have the newest data.
         if desired.replace:
             stopped.sort(key=lambda instance: instance.since, reverse=True)
         # Prefer the instances whose tasks have already ended.
@@ -785,7 +792,10 @@ class Marathon:
             self._launcher.enqueue(app)
 
     def _choose_definition(self, instance: Instance) -> RunSpec:
-        """Return the definition that a waiting instance should run: the newest that its app's deployment allows."""
+        """Return the definition that a waiting instance should run.
+
+        During a deployment, the current step decides that. Otherwise it is the app's current definition.
+        """
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
             return desired.app
@@ -805,10 +815,12 @@ class Marathon:
     # Tasks that Marathon cannot reach.
 
     def _may_serve(self, instance: Instance) -> bool:
-        """Return whether the instance was serving when Marathon last knew about it, so clients may still use it."""
+        """Return whether the instance was serving when Marathon last had news of it. If so, clients may still use
+        it.
+        """
         if instance.task is None or instance.task.started_at is None:
             return False
-        # An inherited instance was launched by an earlier leader, whose results of checks are lost.
+        # An inherited instance was launched by an earlier leader. The results of that leader's checks are lost.
         is_inherited = self._instances.age(instance.task) > self.seconds_led
         if not (is_inherited or self.passes_readiness(instance)):
             return False
@@ -825,8 +837,9 @@ class Marathon:
     def _review_lost_tasks(self, offers: Sequence[Offer]) -> None:
         """Use offers to find out which unreachable tasks have ended.
 
-        If a task's host makes an offer as a new agent, the task is forgotten before another task can get its ports. If
-        the task's own agent makes an offer, the master is asked about the task.
+        If a task's host makes an offer under a new agent id, the task has ended. Marathon forgets it at once, so that
+        no client is sent to another task that gets the same ports. If the task's own agent makes an offer, Marathon
+        asks the master about the task.
         """
         lost = self._list_lost_instances()
         if not lost:
@@ -839,7 +852,7 @@ class Marathon:
             offer = offers_by_address.get((instance.agent.host, instance.task.agent_port or 0))
             if offer is None or offer.agent_id.value == instance.agent.id:
                 continue
-            # Two agents cannot listen at one address, so the task's agent has ended.
+            # A new agent listens at the same host and port, so the task's agent has stopped.
             if is_record(instance):
                 self._replaced.drop(instance)
             else:
@@ -849,11 +862,18 @@ class Marathon:
         self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids)
 
     def _list_lost_instances(self) -> list[Instance]:
-        """Return the fallbacks and the records: instances that were replaced, but whose tasks may still be running."""
+        """Return the unreachable instances that were replaced, but whose tasks may still be running.
+
+        There are two kinds. A "fallback" may still get requests from clients. A "record" is only a note about an
+        instance that has been removed.
+        """
         return [*self._instances.fallbacks.values(), *self._replaced.all()]
 
     def _ask_about(self, lost: Iterable[Instance]) -> None:
-        """Ask the master about unreachable tasks. A master elected after their loss reports their end only if asked."""
+        """Ask the master about unreachable tasks.
+
+        If the master was elected after a task became unreachable, it does not report the task's end unless it is asked.
+        """
         tasks: list[tuple[str, str | None]] = []
         for instance in lost:
             agent_id = instance.agent.id if instance.agent else None
@@ -870,16 +890,20 @@ class Marathon:
         self._ask_about(self._list_lost_instances())
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
-        """Ask the master for the status of all tasks, except unconfirmed ones younger than `least_age` seconds."""
+        """Ask the master for the status of all tasks.
+
+        A task whose launch is not confirmed yet is left out if it is younger than `least_age` seconds.
+        """
         if self._connected:
             if tasks := self._instances.tasks(least_age):
                 self._effects.reconcile(tasks)
-            self._effects.reconcile(None)  # also ask for all tasks that the master knows, to find unknown ones
+            # Also ask for all tasks that the master knows, in order to find tasks that Marathon does not know.
+            self._effects.reconcile(None)
 
     def _reconcile_old_tasks(self) -> None:
-        """Reconcile the tasks of apps and jobs, except those whose launch may still be on its way to the master.
+        """Reconcile the tasks of apps and jobs, except for tasks that were launched only just now.
 
-        The master would report such tasks as gone.
+        Their launch may still be on its way to the master, which would therefore report them as gone.
         """
         self._reconcile_tasks(least_age=_OVERDUE_SECONDS)
         self.jobs.reconcile(least_age=_OVERDUE_SECONDS)
