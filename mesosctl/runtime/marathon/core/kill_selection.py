@@ -113,9 +113,9 @@ def _select_least_proven(
 
     # `select` has chosen some number of instances of unknown health. Take the same number, but the youngest.
     others = [instance for instance in chosen if not is_unproven(instance)]
-    unproven_count = len(chosen) - len(others)
+    unknown_count = len(chosen) - len(others)
     youngest = sorted(filter(is_unproven, instances), key=lambda instance: instance.created, reverse=True)
-    return (*others, *youngest[:unproven_count])
+    return (*others, *youngest[:unknown_count])
 
 
 def _find_conflict(
