@@ -1,12 +1,12 @@
-"""Predicts which entries of the agents' trash will be deleted to make room when volumes are filled with new data.
+"""Predicts what the agents will delete from their trash to make room when volumes are filled with new data.
 
-The *trash* holds the data of deleted and overwritten volumes, each as one *entry*. `restore`, with or without `--app`,
-and `volume import` use this prediction in their plans.
+An agent keeps deleted and overwritten volumes for a while in its *trash*. Each volume there is an *entry*. `mesosctl
+restore` and `mesosctl volume import` show this prediction in their plans.
 
-New data is written next to the old. If that leaves a disk with less than its headroom (the part that the agent keeps
-free), the agent deletes entries of its trash, whichever app they belong to. It deletes the oldest first. Entries that
-are *claimed*, which means reserved for an app's next volume, come last. Entries that are less than a day old are
-deleted only if the disk gets full.
+New data is written next to the old data, so both take space. The agent tries to keep a part of each disk free. If the
+new data leaves less than that, the agent deletes entries of its trash, whichever app they belong to. It deletes the
+oldest entries first. Entries that are *claimed*, which means reserved for an app's next volume, come last. Entries that
+are less than a day old are deleted only if the disk gets full.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.tasks.common import agent_hostname
 
 Disk = tuple[str, str]
-"""A host, and the root of one of its disks."""
+"""A host's name, and the root directory of one of the host's disks."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,7 +34,7 @@ class Fill:
     volume_id: str = ""
     """The id of the volume, if it exists already."""
     hosts: Collection[str] = ()
-    """If the volume does not exist yet, the hosts on which Marathon may create it."""
+    """The hosts where Marathon may create the volume. Used only if the volume does not exist yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,18 +60,18 @@ class FillCost:
     replaced: Sequence[StoredVolume] = ()
     """The existing volumes that are filled."""
     incoming: Mapping[Disk, int] = field(default_factory=dict)
-    """The most bytes that each disk may get."""
+    """For each disk, the largest number of bytes that may be written to it."""
 
     def incoming_bytes(self, volume: StoredVolume) -> int:
-        """Return the most bytes that may be written to the disk that a volume is on."""
+        """Return the largest number of bytes that may be written to this volume's disk."""
         return self.incoming.get(_disk(volume), 0)
 
 
 def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
-    """Return which trash entries the fills endanger, which volumes they overwrite, and how much each disk may get.
+    """Return which trash entries may be deleted, which volumes are overwritten, and how much data each disk may get.
 
-    `holdings` lists each agent's volumes and trash, and must include their measured sizes. A new volume counts against
-    every disk on which it may be created, because nobody knows yet which disk that will be.
+    `holdings` lists each agent's volumes and trash, and must include their measured sizes. Nobody knows yet where a new
+    volume will be created, so its size is counted on every possible disk.
     """
     volumes = {volume.id: volume for agent in holdings for volume in agent.volumes}
     trash: dict[Disk, list[StoredVolume]] = defaultdict(list)
@@ -105,21 +105,25 @@ def estimate(fills: Iterable[Fill], holdings: Sequence[Holdings]) -> FillCost:
 
 
 def list_possible_hosts(cluster: Cluster, definition: Spec) -> list[str]:
-    """Return the agents on which an app's or pod's `hostname` constraints allow a new volume."""
+    """Return the names of the agent hosts that the `hostname` constraints of an app or a pod allow."""
     names = {agent_hostname(cluster, host): host.name for host in cluster.with_role(Role.AGENT)}
     return [names[hostname] for hostname in allowed_hostnames(definition, names)]
 
 
 def _predict_deletions(entries: Sequence[StoredVolume], incoming_bytes: int) -> Iterator[StoredVolume]:
-    """Yield the trash entries of one disk that the agent would delete to make room for this many bytes, in order."""
-    # All entries are on the same disk, so any of them tells whether the agent limits how full that disk may get.
+    """Yield the trash entries that the agent would delete to make room for `incoming_bytes`, in order.
+
+    All `entries` must be on the same disk.
+    """
+    # `trash_room` is None if the agent does not limit how full the disk may get. It is the same for all entries.
     if entries[0].trash_room is None or not incoming_bytes:
         return
 
     freed = 0
     for entry in sorted(entries, key=lambda entry: (bool(entry.claim), entry.since or 0.0)):
-        # The room is how many more bytes fit on the disk before this entry may be deleted. If it is 0, the disk may be
-        # over its limit by any amount, since the agent does not report how far. Then every entry is at risk.
+        # `room` is how many more bytes fit on the disk before this entry may be deleted. The agent never reports a
+        # negative number. So 0 means that the disk may already be over its limit by any amount, and the entry is at
+        # risk however much was freed.
         room = entry.room_until_deletion
         if not room or incoming_bytes >= room + freed:
             yield entry

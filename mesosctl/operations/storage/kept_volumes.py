@@ -20,8 +20,8 @@ STAGE = Stage("kept", "Volumes that cannot move", ())
 FOLDER = ".mesosctl-kept-volumes"
 """The folder for kept volumes, in the agent's work directory.
 
-The prefix of its name marks it as mesosctl's. So a reset does not delete it, and the host may join the cluster again
-although its work directory is not empty.
+The prefix `.mesosctl-` marks the folder as mesosctl's own. So a reset does not delete it, and the host may later join
+the cluster again although its work directory is not empty.
 """
 
 
@@ -29,13 +29,14 @@ although its work directory is not empty.
 class KeptVolume:
     volume: StoredVolume
     path: str
-    """Where its data will be once the host has left."""
+    """Where the volume's data will be once the host has left."""
 
 
 def choose_kept(holdings: Sequence[Holdings], moved: Collection[str]) -> list[KeptVolume]:
-    """Return each existing volume whose id is not in `moved`, with the path where its data will stay.
+    """Return the volumes that stay on the host, each with the path where its data will be kept.
 
-    `holdings` lists the volumes of each agent. Volumes that Marathon does not know are included.
+    `holdings` lists the volumes of each agent, including volumes that Marathon does not know. `moved` has the ids of
+    the volumes that move to other hosts. All other volumes stay.
     """
     kept = []
     for agent in holdings:
@@ -50,18 +51,22 @@ def choose_kept(holdings: Sequence[Holdings], moved: Collection[str]) -> list[Ke
 
 
 def build_step(kept: Sequence[KeptVolume]) -> Step:
-    """Return the step of a reset that renames these volumes. It must run after their tasks have ended."""
+    """Return an extra step for the reset, which renames these volumes. It must run after their tasks have ended."""
     commands = [_build_rename(item) for item in kept if item.path != item.volume.path]
     return Step(STAGE, lambda cluster, host, facts: commands)
 
 
 def _build_rename(kept: KeptVolume) -> Command:
-    """Return a resource that renames the volume when it is reverted, which is what a reset does with resources."""
+    """Return the command that renames a volume.
+
+    A reset undoes commands by running their `revert`, if their `check` succeeds. So the rename is in `revert`, and
+    `apply` is never run.
+    """
     source, target = shlex.quote(kept.volume.path), shlex.quote(kept.path)
     parent = shlex.quote(str(PurePosixPath(kept.path).parent))
-    # Only root may enter the folder, because the volume's uid may later belong to another account. Another framework
-    # may use a volume id twice, so an earlier removal may have kept a volume under the same name. `--backup=numbered`
-    # keeps that older volume under a numbered name.
+    # Only root may enter the folder, because the volume's uid may later belong to another account. A framework other
+    # than Marathon may reuse a volume id, so an earlier removal may have kept a volume under the same name.
+    # `--backup=numbered` keeps that older volume under a numbered name.
     rename = f"(umask 077 && mkdir -p {parent}) && mv -T --backup=numbered {source} {target} && sync {parent}"
     return Command(
         name=f"volume {kept.volume.id}, kept as {kept.path}", check=f"[ -d {source} ]", apply="false", revert=rename

@@ -1,12 +1,12 @@
-"""Makes a temporary copy of a persistent volume on its own disk, so that a backup stops the app only briefly.
+"""Makes a temporary copy of a persistent volume on the same disk, so that a backup stops the app only briefly.
 
 The task is stopped while the copy is made, and runs again while the copy is downloaded. A script on the host
 (`local_copy.bash`) owns the copy, so the agent is not involved. This module sends the script one-byte *orders*, and
 repeats the current order as a heartbeat. The script deletes the copy if the orders stop or the disk fills up.
 
-If the file system has reflinks, the copy is a clone in a folder that belongs to root. Otherwise the copy is the
-finished tar stream, in a file without a name. A volume that is a whole disk always gets such a file, because a clone
-would lie inside the volume, where the task could change it.
+If the file system has reflinks, the copy is a clone in a folder that belongs to root. Otherwise the script packs the
+volume into a tar file, which it unlinks but keeps open. A volume that is a whole disk is always packed that way. A
+clone would have to lie inside such a volume, where the task could change it.
 """
 
 from __future__ import annotations
@@ -35,9 +35,12 @@ TICK_SECONDS = 0.2
 REPEAT_SECONDS = 1.0
 """How often the current order is repeated, to show that mesosctl is still there."""
 SILENCE_SECONDS = 120.0
-"""After this long without an order the script deletes the copy. An SSH connection counts as lost in half that time."""
+"""The script deletes the copy after this long without an order.
+
+This is twice the time after which a silent SSH connection counts as lost.
+"""
 BOOT_RULES = "/etc/tmpfiles.d"
-"""The folder for the rule with which systemd deletes a leftover copy at the next boot."""
+"""The folder for a tmpfiles rule, which makes systemd delete a leftover copy at the next boot."""
 NO_ROOM, SILENCE = 91, 92
 """Exit statuses of the script."""
 REASONS = {NO_ROOM: "the disk is filling up", SILENCE: f"mesosctl was silent for {SILENCE_SECONDS:g} s"}
@@ -46,12 +49,12 @@ WAIT, COPY, SEND = b"w", b"c", b"s"
 
 
 class CopyError(MesosctlError):
-    """A copy cannot be made, or has been deleted. `what` is the reason."""
+    """A copy cannot be made, or has been deleted. The attribute `what` gives the reason."""
 
 
 @dataclass(frozen=True, slots=True)
 class SpaceDemand:
-    """The bytes that a copy needs, and those that are available on the device that holds it."""
+    """How many bytes a copy needs, and how many are available on its device."""
 
     device: int
     needed: int
@@ -124,7 +127,7 @@ class LocalCopy:
         return line
 
     def _make_failure(self) -> CopyError:
-        """Wait for the script to exit, and return the error that says why it did."""
+        """Wait for the script to exit, and return an error with the reason for the exit."""
         status = self._pipe.finish()
         first_error_line = next(iter(self._pipe.errors.splitlines()), f"its script ended with status {status}")
         return CopyError(REASONS.get(status) or printable(first_error_line), where=self._volume.host)
@@ -133,11 +136,11 @@ class LocalCopy:
 def build_script(volume: StoredVolume, headroom: float) -> str:
     """Return the shell script that keeps the copy of a volume.
 
-    `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The script gets the
-    largest of three values: this one, the one that the agent reports, and the default.
+    `headroom` is the fraction of each disk that the agent keeps free, according to the inventory. The script uses a
+    larger headroom if the agent reports a larger value, or if `DEFAULT_HEADROOM` is larger.
     """
-    # `trash_limit` is the fraction of the disk in use at which the agent starts to delete the data of destroyed volumes
-    # (its "trash").
+    # The agent keeps the data of destroyed volumes in a "trash". It starts to delete that data when the used fraction
+    # of the disk reaches `trash_limit`.
     reported = 1 - volume.trash_limit if volume.trash_limit else 0.0
     headroom = max(headroom, reported, DEFAULT_HEADROOM)
 
@@ -146,7 +149,8 @@ def build_script(volume: StoredVolume, headroom: float) -> str:
         # The folder in which a clone is made. A volume's path is `PLACE/roles/ROLE/ID`.
         "place": "" if is_whole_disk(volume) else PurePosixPath(volume.path).parents[2],
         "prefix": COPY_PREFIX,
-        "file": f".trash-{secrets.token_hex(4)}",  # on a whole disk, agents and exports ignore such a name
+        # The name of the tar file. On a whole disk, agents and exports ignore names of this form.
+        "file": f".trash-{secrets.token_hex(4)}",
         "trash": ON_WHOLE_DISK,
         "boot_rules": BOOT_RULES,
         # These two are thousandths of the disk that must stay free. The copy is made only if `ample_part` will still be

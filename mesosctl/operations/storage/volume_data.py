@@ -1,13 +1,13 @@
-"""Reads the contents of persistent volumes and replaces them, as tar streams over SSH, with the host's GNU tar.
+"""Reads and replaces the contents of persistent volumes, as tar streams over SSH, with the host's GNU tar.
 
 To *fill* a volume is to replace its contents. The new data is unpacked next to the volume, in a directory called the
 *inbox*, and swapped in only once it is complete. The agent of mesosctl's own Mesos does the swap itself, and keeps the
 old data for a while in its *trash*. With Apache Mesos, the scripts of `volume_swap.py` do the swap.
 
-This is delicate, because root reads files that a task controls, and writes files that anybody may have made. GNU tar is
-built for both: it opens each name relative to its directory without following links, refuses names with `..`, and
-creates links that lead outside only after everything else. It always unpacks into a new directory that no other account
-can reach.
+Both directions are a security risk. When reading, root opens files that a task controls. When filling, root unpacks an
+archive that anybody may have made. GNU tar guards against both risks. It opens each name relative to its directory
+without following links, and refuses names with `..`. Links that lead outside the archive are created only after
+everything else. In addition, this module always unpacks into a new directory that only root can reach.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ FILES_CHANGED = 1
 NO_TAR, NO_ROOM = 90, 91
 """Exit statuses of the scripts."""
 DISARMED = "disarmed:"
-"""The prefix of the line on which the script `DISARM` prints its count."""
+"""The prefix of the line where the script `DISARM` prints its count."""
 # Options of tar, for extended attributes and ACLs, and for file capabilities.
 ATTRIBUTES = "--xattrs --xattrs-include='user.*' --xattrs-include='system.posix_acl_*'"
 CAPABILITIES = "--xattrs-include=security.capability"
@@ -88,8 +88,8 @@ class Filled:
 Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
 """A function that shows the progress of a transfer.
 
-It takes a title and the expected size, and returns a context manager. That yields a callback for the number of bytes so
-far.
+A meter is called with a title and the expected size, and returns a context manager. The context manager yields a
+callback, which is called with the number of bytes transferred so far.
 """
 
 
@@ -99,10 +99,11 @@ def show_no_progress(title: str, expected: int | None) -> AbstractContextManager
 
 
 def await_volume(context: ClusterReader, persistence_id: str, host: str = "") -> StoredVolume:
-    """Wait until the agent of `host`, or any agent, reports this volume as unused, and return the volume.
+    """Wait until an agent reports that this volume exists and is unused, and return the volume.
 
-    Marathon's word is not enough, because it learns of a new volume or a stopped task before the agent is done. Raises
-    MesosctlError after `AWAIT_SECONDS`.
+    Only the agent of `host` is asked, or all agents if `host` is empty. Asking Marathon would not be enough: it learns
+    of a new volume or a stopped task before the agent has finished its work. Raises MesosctlError after
+    `AWAIT_SECONDS`.
     """
     hosts = [context.cluster.host(host)] if host else None
     listed: StoredVolume | None = None
@@ -123,7 +124,7 @@ def await_volume(context: ClusterReader, persistence_id: str, host: str = "") ->
 
 
 def count_bytes(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
-    """Yield the chunks unchanged, and call `on_progress` with the number of bytes so far for each."""
+    """Yield the chunks unchanged. For each chunk, call `on_progress` with the total number of bytes so far."""
     total = 0
     for chunk in chunks:
         total += len(chunk)
@@ -132,10 +133,10 @@ def count_bytes(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> 
 
 
 def read_volume(context: ClusterReader, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
-    """Yield the contents of a volume as a tar stream. Its agent need not be running.
+    """Yield the contents of a volume as a tar stream. The volume's agent need not be running.
 
-    Raises MesosctlError at the end if the stream is incomplete. It is also raised if files changed while they were
-    read, unless `is_live` says that the volume is in use.
+    Raises MesosctlError at the end if the stream is incomplete, or if files changed while they were read. With
+    `is_live`, the volume is known to be in use, and changed files are tolerated.
     """
     with connect_to_host(context, volume.host) as connection:
         result = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
@@ -210,10 +211,10 @@ def connect_to_host(context: ClusterReader, host: str) -> Iterator[Connection]:
 
 @contextmanager
 def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[str]:
-    """Yield the path of a directory for new data, which the agent provides.
+    """Ask the agent for an inbox, and yield the inbox's path.
 
     If the block succeeds, the agent moves the volume's old contents to its trash, and the new data into the volume.
-    Otherwise the directory is deleted.
+    Otherwise the inbox is deleted.
     """
     with context.apis() as apis:
         try:
@@ -228,7 +229,7 @@ def _receive_through_agent(context: ClusterReader, volume: Volume) -> Iterator[s
         with context.apis() as apis:
             apis.trash().accept(inbox)
     except BaseException:
-        # If this fails, the agent deletes the directory when it expires.
+        # If this request fails too, the agent deletes the inbox by itself after a while.
         with suppress(MesosctlError), context.apis() as apis:
             apis.trash().discard(inbox)
         raise
@@ -268,7 +269,7 @@ def _receive_through_scripts(context: ClusterReader, volume: Volume) -> Iterator
 
 
 def _find_app_accounts(context: ClusterReader, volume: Volume) -> list[str]:
-    """Return the host's accounts that the volume's app runs as, and that must therefore be able to write to it."""
+    """Return the Unix accounts that the volume's app runs as. These accounts must be able to write to the volume."""
     if not volume.app:
         return []
 

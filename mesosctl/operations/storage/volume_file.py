@@ -1,10 +1,11 @@
-"""Writes the file that `volume export` produces, and reads and verifies the files that `volume import` gets.
+"""Writes the file that `mesosctl volume export` produces, and reads and verifies the input of `volume import`.
 
-The exported file is a tar file that any tar can unpack, and that carries its own checksum. It has three parts:
+The exported file is a tar file that carries its own checksum. Any tar program can unpack it. It has three parts:
 
-    a pax global header      announces the checksum, so that a truncated file is not taken for one without a checksum
-    the volume's tar stream
-    one block                `mesosctl-volume sha256=…` of everything before it; tar stops before this block
+1. A pax global header, which announces that a checksum will follow. Without the announcement, a truncated export would
+   look like a tar file that never had a checksum.
+2. The volume's tar stream.
+3. One block with `mesosctl-volume sha256=…`, the checksum of everything before it. tar stops before this block.
 
 Ordinary tar files without a checksum can be imported too.
 """
@@ -52,9 +53,9 @@ class TarTarget:
     stream: BinaryIO | None = None
 
     def check_overwrites(self) -> bool:
-        """Return whether the export would overwrite an existing tar file, or an empty file.
+        """Return True if the export would overwrite an existing tar file or an empty file.
 
-        Raises RefusedError if it would overwrite any other file, or if the file cannot be created.
+        Raises RefusedError if the export would overwrite any other regular file, or if the file cannot be created.
         """
         path = Path(self.name)
         if self.stream:
@@ -73,7 +74,9 @@ class TarTarget:
 
     @property
     def is_file(self) -> bool:
-        """Whether the target is or will be a regular file, which can be rewritten from the start, unlike a pipe."""
+        """Whether the target is or will be a regular file. Unlike a pipe, a file can be written again from the
+        start.
+        """
         path = Path(self.name)
         return not self.stream and (path.is_file() or not path.exists())
 
@@ -102,7 +105,7 @@ class TarTarget:
 
 
 def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
-    """Write the header, a tar stream and the checksum, and return the size and hash of it all. Raises OSError."""
+    """Write the header, a tar stream and the checksum. Return the size and hash of the whole file. Raises OSError."""
     digest = hashlib.sha256(HEADER)
     size = len(HEADER)
     # The writing lags one chunk behind, so that the last chunk can be written together with the checksum.
@@ -115,7 +118,8 @@ def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
 
     checksum = _make_checksum_block(digest.hexdigest())
     digest.update(checksum)
-    # A tar that reads from a pipe exits at the end of the archive, so a separate write of the checksum could fail.
+    # If `stream` is a pipe to tar, that tar exits as soon as it has read the end of the archive. A separate write of
+    # the checksum could then fail with a broken pipe.
     stream.write(unwritten + checksum)
     return FileSummary(size + BLOCK_SIZE, digest.hexdigest())
 
@@ -130,7 +134,7 @@ class TarSource:
         """The size and the checksum. It is set once the source has been read to its end and found intact."""
 
     def verify(self) -> None:
-        """Read and check a regular file in advance, so that no app is stopped for a damaged one.
+        """Read and check a regular file in advance, so that no app is stopped for the import of a damaged file.
 
         Does nothing for a pipe, which can be read only once.
         """
@@ -156,8 +160,8 @@ class TarSource:
             )
             raise RefusedError("this is not a tar file", where=self.name, fix=fix)
 
-        # Always hold back the last two blocks. They are either the end of an ordinary archive, or the very last one is
-        # the checksum, which covers only the bytes before it.
+        # Always hold back the last two blocks. In an ordinary archive, they are tar's end marker. In an export, the
+        # last block is the checksum, which must not be hashed before it is compared.
         while more := self._read(CHUNK_SIZE):
             held_back += more
             chunk, held_back = held_back[: -len(END_OF_ARCHIVE)], held_back[-len(END_OF_ARCHIVE) :]
@@ -170,7 +174,7 @@ class TarSource:
         has_checksum = last_block.startswith(CHECKSUM_PREFIX)
         if has_checksum and last_block != _make_checksum_block(digest.hexdigest()):
             raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
-        # A file without a checksum is incomplete if its header announces one, or if it lacks tar's end marker.
+        # A file without a checksum is incomplete if its header announces a checksum, or if it lacks tar's end marker.
         if not has_checksum and (ANNOUNCEMENT.encode() in start or held_back != END_OF_ARCHIVE):
             raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
 

@@ -1,12 +1,15 @@
 """Takes the persistent volumes off a host that leaves the cluster: moves them to other agents, or gives them up.
 
-A *resident* is an instance of an app that has persistent volumes. Its *site* is the set of volumes that it uses, on one
-agent. During a move it also has a *spare* site: the new volumes before the *switch* to them, and the old ones
-afterwards. A *hold* tells Marathon to keep an instance stopped. A *suspended* instance was stopped by scaling its app
-down, and keeps its volumes. A *workload* is an app or a pod.
+Marathon calls an instance with persistent volumes a *resident*. A resident's *site* is its set of volumes on one agent.
+A move has these steps:
 
-Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here starts from
-that state. So after an interruption, the command can be repeated on any machine.
+1. Marathon reserves a second set of volumes on another agent, the *spare* site.
+2. The instance is *held*, which means that Marathon keeps it stopped, and its data is copied to the spare site.
+3. Marathon *switches* the instance to the copy. From now on, the original volumes are the spare site.
+4. When the instance works on the copy, the original volumes are released.
+
+Marathon stores how far each move has come, and each step here starts from that state. So after an interruption, the
+command can be repeated on any machine. Marathon's stages are:
 
     stage       valid data    the instance              after a failure
     placing     original      runs                      the move is cancelled
@@ -14,12 +17,14 @@ that state. So after an interruption, the command can be repeated on any machine
     switched    copy          starts on the copy        back to the original, unless a process may have run on the copy
     finished    copy          is ready, or suspended
 
+A *suspended* instance was stopped by scaling its app down. It keeps its volumes, and is moved without being started.
+
 Invariants:
 
 - An instance is stopped only when its destination has the reservation, the images and the space.
-- Data is copied only while no task uses it. The hold expires unless it is renewed, so the app starts again if this
-  machine dies. Marathon refuses the switch if a task has run since the copy began.
-- After the switch, the original is released only if the copy's agent has just reported the copy, and the reverse.
+- Data is copied only while no task uses it. The hold expires unless mesosctl renews it, so the app starts again if
+  mesosctl dies. Marathon refuses the switch if a task has run since the copying began.
+- After the switch, one of the two sites is released only if the other site's agent has just reported its volumes.
 """
 
 from __future__ import annotations
@@ -51,13 +56,11 @@ HOLD_REASON = "the move of its volume"
 ANY_AGENT = ""
 """In place of a hostname, this lets Marathon choose the agent."""
 PREFERRED_SECONDS = 10.0
-"""How long to wait for a reservation on an agent that the plan has chosen, before trying the next."""
+"""How long to wait for a reservation on an agent that the plan has chosen, before trying the next agent."""
 RESERVE_SECONDS = 60.0
 """How long to wait for a reservation on an agent of Marathon's choice."""
 MAX_ALTERNATIVES = 2
-"""How many other agents are tried by name if the plan's first choice gets no reservation, or lacks space or an
-image.
-"""
+"""How many more agents from the plan are tried if the first choice turns out to be unsuitable."""
 _DELETE_INSTEAD_ADVICE = (
     "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
 )
@@ -74,9 +77,9 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     """Plan which agent each of the host's resident instances moves to, and which volumes cannot move at all.
 
     `holdings` is what the host's agent has reported about its volumes. `successor` is the name of the host that
-    replaces this one, if any. The successor is preferred as the destination, even if it has not joined yet.
+    replaces `host`, if any. The successor is preferred as the destination, even if it has not joined yet.
 
-    Raises RefusedError if the volumes might be movable, but cannot be moved right now, or if that cannot be found out.
+    Raises RefusedError if something temporary prevents a move, such as an agent or a Marathon that does not answer.
     """
     hostnames = list_agent_hostnames(context.cluster, host)
     volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
@@ -90,13 +93,13 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.plan_without_move_support(workloads, hostnames, reason)
-        # A cluster with a trash for destroyed volumes runs mesosctl's own Marathon. It must be of an earlier release,
-        # so an upgrade would make the move possible.
+        # `Capability.TRASH` shows that the cluster runs mesosctl's own Mesos and Marathon. That Marathon lacks the API
+        # for moves only in older releases, so an upgrade would make the move possible.
         if plan.losses and context.cluster.can(Capability.TRASH):
             raise _make_move_refusal(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
-        # An outage of Marathon or the master must not turn volumes that could move into losses.
+        # During an outage of Marathon or the master, refuse. Going on would give up volumes that could move later.
         if volumes:
             raise _make_move_refusal(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
@@ -115,11 +118,12 @@ def plan_moves(context: ClusterReader, host: Host, holdings: Sequence[Holdings],
     # Data can be copied only to hosts of the inventory, because that needs SSH.
     destinations = [agent for agent in agents if _find_agent_host(context.cluster, agent)]
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
-    # If the successor has not joined yet, plan with an empty agent that is like the leaving one.
+    # If the successor has not joined yet, assume that it will be an empty agent with the leaving agent's resources.
     if successor and own_agent and not preferred:
         destinations.append(make_successor(own_agent, successor))
 
-    # An agent that is merely down could take a volume later. Such a volume blocks the move for now, but is not lost.
+    # List the agents that are down. If a volume could move only to such an agent, the move is refused for now, and the
+    # volume is not given up.
     absent_hostnames: list[str] = []
     for other in context.cluster.with_role(Role.AGENT):
         if other.name != host.name and not any(is_agent_of_host(agent, other) for agent in destinations):
@@ -170,9 +174,9 @@ def move_volumes(
 
 
 def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
-    """Tell Marathon to abandon the volumes on the agent that has one of the hostnames `names`.
+    """Tell Marathon to abandon the volumes on the host. The apps then start with empty volumes.
 
-    The apps then start on empty volumes.
+    `agent_hostnames` are the names by which Marathon may know the host's agent.
     """
     if not host.has(Role.AGENT) or not (workloads := _fetch_resident_workloads(context, host)):
         return
@@ -241,15 +245,15 @@ class _Mover:
         is_valid_here = is_on(resident.site, self._hostnames)
 
         if resident.move is MoveStage.SWITCHED:
-            # The unfinished move may have brought the instance to this host, which is now leaving too. Returning to the
-            # original then saves copying the data a second time.
+            # The unfinished move may have brought the instance to this host, which is now leaving too. In that case,
+            # returning to the original volumes saves copying the data a second time.
             if is_valid_here and self._return_to_original(resident):
                 self._context.events.say(f"{resident.app}: returned to its original volume")
                 return
             self._finish(resident)
         elif resident.spare and not self._can_fill(resident.spare):
-            # Marathon keeps a spare site once it has one, so without the cancellation every further run would fail on
-            # the same site.
+            # An earlier run has reserved a spare site that is unusable now. Marathon would keep that site, so every
+            # further run would fail on it unless the move is cancelled.
             self._residents.cancel(resident.id)
         if not is_valid_here:
             return
@@ -265,7 +269,7 @@ class _Mover:
     def _cancel_on_failure(self, resident: Resident) -> Iterator[None]:
         """Cancel the move if the block fails, so that no reservation is left behind.
 
-        Marathon refuses the cancellation if it has already received the switch and launched a task. That error is
+        Marathon refuses the cancellation if it has already switched the instance and launched a task. That error is
         ignored.
         """
         try:
@@ -291,8 +295,7 @@ class _Mover:
                 try:
                     self._prepare(reserved)
                 except UnfitTarget as failure:
-                    # The site is given up, because Marathon reserves no other spare site while the instance has this
-                    # one.
+                    # Give up this site, because Marathon reserves only one spare site at a time.
                     failures.append(failure)
                     self._residents.cancel(resident.id)
                 else:
@@ -304,7 +307,9 @@ class _Mover:
         raise UnfitTarget("\n    ".join([head, *reasons]), fix=f"{fix}; then run this again")
 
     def _reserve(self, resident: Resident, hostname: str) -> Resident | None:
-        """Ask Marathon for a spare site on an agent. Return the instance once it has one, or None after a timeout."""
+        """Ask Marathon for a spare site on an agent. Return the instance once it has the site, or None after a
+        timeout.
+        """
         seconds = min(RESERVE_SECONDS if hostname == ANY_AGENT else PREFERRED_SECONDS, self._timeout)
         self._residents.move(resident.id, hostname)
         with suppress(ResidentTimeout):
@@ -356,8 +361,8 @@ class _Mover:
     def _finish(self, resident: Resident) -> None:
         """Wait until the instance works on the copy, and then release the original volumes.
 
-        If the instance does not work, move it back to the original where that is safe, or else keep both sites. In
-        either case, raise MesosctlError.
+        Raises MesosctlError if the instance does not work. Before that, the instance is moved back to the original
+        volumes if that is safe. Otherwise both sites are kept.
         """
         try:
             moved = self._residents.wait_ready(resident.id)
@@ -378,9 +383,9 @@ class _Mover:
         self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
 
     def _handle_failure_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
-        """Move the instance back to its original if that loses nothing.
+        """Move the instance back to its original volumes if that loses nothing.
 
-        Returns the error to raise, which says whether the original or the copy is valid now.
+        Returns the error to raise. Its message says whether the original or the copy is valid now.
         """
         if self._return_to_original(resident):
             what = f"{resident.app} did not start on the copy of its volume, and has returned to the original: {reason}"
@@ -393,9 +398,10 @@ class _Mover:
         )
 
     def _return_to_original(self, resident: Resident) -> bool:
-        """Undo the switch if no process has started on the copy yet, and return whether it was undone.
+        """Undo the switch if no process has started on the copy yet, and return whether the switch was undone.
 
-        This releases the copy, so the original's agent must still report the original.
+        Undoing the switch deletes the copy. So it is done only if the original's agent still reports the original
+        volumes.
         """
         current = self._residents.get(resident.id)
         if not current.awaits_first_start or not self._fetch_site_volumes(current.spare):
@@ -412,9 +418,9 @@ class _Mover:
         return stopped.awaits_first_start
 
     def _can_fill(self, spare: VolumeSite) -> bool:
-        """Whether the data can be copied to a spare site from an earlier run.
+        """Whether the data can be copied to a spare site that an earlier run has reserved.
 
-        The site must be on another agent, which is usable and reports the site's volumes.
+        The site must be on another agent. That agent must be usable, and must report the site's volumes.
         """
         if is_on(spare, self._hostnames):
             return False

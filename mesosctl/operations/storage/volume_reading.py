@@ -1,8 +1,8 @@
 """Reads the persistent volumes of an app's instance for `backup` and `volume export`, with the shortest possible stop.
 
 For consistent data, the instance must not run while its volumes are read. If the host's disk has room, the volumes are
-first copied there (`local_copy.py`), and the instance starts again before the slow download. Otherwise it stays stopped
-for the whole transfer.
+first copied on that disk (`local_copy.py`), and the instance starts again before the slow download. Otherwise the
+instance stays stopped for the whole transfer.
 
 A `Resident` is an instance with persistent volumes. It is "suspended" if it was stopped by scaling its app down.
 """
@@ -26,6 +26,7 @@ Written = TypeVar("Written")
 Stream = Generator[bytes, None, None]
 
 READING_INTERRUPTED = "An unfinished file is not kept. Stopped instances start again by themselves."
+"""The advice that is shown after an interruption."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,11 +41,14 @@ class Pause:
 
 
 class CopyLost(MesosctlError):
-    """A local copy was deleted during its download. The instance has run since, so the stream cannot be completed."""
+    """A local copy was deleted during its download.
+
+    The download cannot continue from the volume itself, because the instance has been running since the copy was made.
+    """
 
 
 class VolumeReader:
-    """Reads volumes as tar streams, and records in `pauses` which instances it has stopped for that."""
+    """Reads volumes as tar streams. The list `pauses` records each instance that was stopped for the reading."""
 
     def __init__(self, context: ClusterWriter, *, copies_locally: bool = True) -> None:
         self.pauses: list[Pause] = []
@@ -60,8 +64,9 @@ class VolumeReader:
     ) -> Iterator[list[Stream]]:
         """Yield a list with a tar stream for each volume. Read the streams one after another, inside the block.
 
-        If `instance` is given, it is stopped, so that all streams show the same moment. It starts again once the local
-        copies are made, or else when the block ends. `is_live` tolerates files that change while they are read.
+        If `instance` is given, it is stopped, so that all streams show the same moment. The instance starts again once
+        the local copies are made. Without local copies, it starts again when the block ends. With `is_live`, files may
+        change while they are read.
         """
         # Closing `pause` lets the instance start again. Closing `copy_scripts` ends the scripts that keep the local
         # copies, which deletes the copies.
@@ -84,7 +89,7 @@ class VolumeReader:
     def retry_on_lost_copy(self, write: Callable[[], Written]) -> Written:
         """Call `write` until it completes without losing a local copy, and return its result.
 
-        Each call must write its file from the beginning.
+        `write` reads the volumes and writes the output file. Each call must write that file from the beginning.
         """
         while True:
             try:
@@ -95,18 +100,20 @@ class VolumeReader:
     def await_return(self, *, done: str = "") -> None:
         """Wait until the stopped instances are ready again.
 
-        Raises InstanceNotBack if one does not become ready. The error's message includes `done`, which says what has
-        been achieved.
+        Raises InstanceNotBack if an instance does not become ready. `done` is a sentence for the error message that
+        says what has succeeded, such as "FILE is complete".
         """
         self._stopper.await_return(done=done)
 
     def _prepare_copies(
         self, instance: Resident, volumes: Sequence[StoredVolume], copy_scripts: ExitStack
     ) -> list[LocalCopy]:
-        """Return a `LocalCopy` for each volume, measured but not yet made, or an empty list if copies cannot be used.
+        """Return a `LocalCopy` for each volume, measured but not yet made. Return an empty list if copies cannot be
+        used.
 
-        Either all volumes get a copy or none does, because a single volume without a copy keeps the instance stopped
-        anyway. The scripts that keep the copies on the host run until `copy_scripts` is closed.
+        Either all volumes get a copy or none does. If even one volume had no copy, the instance would have to stay
+        stopped during the transfer anyway. The scripts that keep the copies on the host run until `copy_scripts` is
+        closed.
         """
         if not self._copies_locally or instance.suspended or instance.id in self._lost_copies:
             return []

@@ -1,17 +1,17 @@
 """Shell scripts that replace the contents of a persistent volume, for agents that cannot do that themselves.
 
 The agent of mesosctl's own Mesos swaps in new data on request, and keeps the old data in its "trash" folders. The agent
-of Apache Mesos cannot, so `volume_data.py` runs these scripts as root. Each replacement, or *filling*, has its own
-folder on the volume's disk, which only root can enter:
+of Apache Mesos has no such feature, so `volume_data.py` runs these scripts as root. Each replacement is called a
+*filling*. A filling has its own folder on the volume's disk, which only root can enter:
 
-    FOLDER/incoming    the new data while it arrives. It is only a copy, so a later filling deletes any leftovers
-    FOLDER/data        the previous contents. They are deleted only when the host is emptied
+    FOLDER/incoming    the new data while it arrives. If this filling fails, the next filling deletes the leftovers.
+    FOLDER/data        the volume's previous contents. They stay until all of the cluster's data on the host is deleted.
 
 The volume is untouched until all new data is on the disk. The swap then only renames files, and finishes even if the
 connection is lost. If the host loses power meanwhile, every file is still in the volume, in `incoming` or in `data`.
 
-The scripts get three variables: `volume` is the volume's path, `folder` is FOLDER, and `siblings` is a glob for the
-names of the folders of all fillings of this volume.
+The scripts get three variables. `volume` is the volume's path, and `folder` is FOLDER. `siblings` is a glob that
+matches the name of FOLDER, and the folder names of the volume's other fillings.
 """
 
 from __future__ import annotations
@@ -26,9 +26,10 @@ from pathlib import PurePosixPath
 from mesosctl.clients.volumes import Json, Volume
 
 ON_WHOLE_DISK = ".trash-" + "[0-9a-f]" * 8
-"""The glob for the folders of fillings inside a volume that is a whole disk.
+"""The glob for the names of the fillings' folders, if the volume is a whole disk.
 
-It also matches the trash folders that mesosctl's own agent keeps there.
+In that case the folders lie inside the volume. The glob also matches the trash folders that mesosctl's own agent keeps
+there.
 """
 SET_ASIDE = "set-aside"
 """What the swap prints on standard error if the volume had contents."""
@@ -50,9 +51,9 @@ cd -P "$folder" || exit 2
 [ "$PWD" = "$(cd -P "${folder%/*}" && pwd)/${folder##*/}" ] && [ -n "$(find . -maxdepth 0 -user root ! -perm /077)" ] ||
   { echo "$folder has been replaced" >&2; exit 2; }
 """
-# Gives the new files to the first existing account among the arguments (the `heir`), unless one of those accounts owns
-# them already. This is needed because an account has different ids on different hosts, and Apache's agent changes the
-# owner of only the volume's top directory.
+# The script's arguments are accounts. It makes the first account that exists (the `heir`) the owner of the new files,
+# unless one of the accounts owns them already. This is needed because an account has different uids on different hosts,
+# and Apache's agent changes the owner of only the volume's top directory.
 _HAND_OVER = """\
 owner=$(stat -c %u incoming) || exit 2
 heir=
@@ -68,8 +69,8 @@ elif [ -n "$heir" ]; then
 fi
 sync -f .
 """
-# Begins the swap, and ignores signals from here on. Nothing slow may come before the renames: if mesosctl is
-# interrupted, it lets the app start without waiting for them.
+# Begins the swap, and ignores signals from here on. Nothing slow may come between this and the renames. If mesosctl is
+# interrupted, it lets the app start without waiting for the script, so the renames must be done by then.
 _UNINTERRUPTED = """\
 [ -d incoming ] || { echo 'another command has filled it meanwhile' >&2; exit 2; }
 trap '' HUP INT TERM PIPE
@@ -79,7 +80,8 @@ _SWAP_DIRECTORY = """\
 mv -T incoming "$volume" || { mv -T data "$volume"; exit 2; }
 """
 # A whole disk is a mount point, which cannot be renamed, so its entries are moved instead. `..` is the volume, and
-# `like A B` gives B the owner and mode of A. The disk's lost+found stays, unless the new data has one.
+# `like A B` gives B the owner and mode of A. The disk's lost+found stays in place, unless the new data has its own
+# lost+found.
 _SWAP_ENTRIES = """\
 stays=lost+found
 [ ! -e incoming/lost+found ] || stays=$siblings
@@ -104,14 +106,15 @@ exit 0
 
 
 def place_of_previous(volume: Volume) -> str:
-    """Return the path where a volume's previous contents are kept, with `*` for the name that each filling chooses."""
+    """Return the path where a volume's previous contents are kept. A `*` stands for the filling's unique name."""
     return f"{_folder_prefix(volume)}*/data"
 
 
 def list_host_accounts(definition: Json, default: str | None) -> list[str]:
     """Return the host's accounts, other than root, that the tasks of an app or a pod run as.
 
-    The list is empty for a Docker app, because its image has its own accounts.
+    `default` is the account for a definition without `user`. The list is empty for a Docker app, because its image has
+    its own accounts.
     """
     if (definition.get("container") or {}).get("type") == "DOCKER":
         return []

@@ -1,4 +1,4 @@
-"""Checks the disk space and pulls the Docker images on the host that an app's persistent volumes will move to.
+"""Prepares a host to receive an app's persistent volumes: checks the disk space, and pulls the app's Docker images.
 
 `volume_moves.py` does this while the app's instance is still running, so that an unsuitable destination causes no
 downtime.
@@ -26,9 +26,9 @@ TIMEOUT_SECONDS = 1800.0
 _USED_BYTES_SCRIPT = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
 # Prints the number of a volume's device, and on a second line the bytes that are free on it.
 _FREE_BYTES_SCRIPT = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
-# Pulls an image, unless a cached one will do. `logins` is Docker's config with the registry credentials, as a path or
-# as JSON. Docker's client, unlike the agent, finds the credentials for Docker Hub under only one of the Hub's names, so
-# sed rewrites the other names.
+# Pulls an image, unless it is cached and the app accepts a cached image. `logins` is Docker's config with the registry
+# credentials, as a path or as JSON. The agent accepts several names for Docker Hub in that config, but Docker's client
+# looks only for `https://index.docker.io/v1/`. So sed rewrites the other names.
 _PULL_SCRIPT = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
@@ -43,7 +43,7 @@ docker --config "$folder" pull --quiet -- {image} </dev/null"""
 
 
 class UnfitTarget(MesosctlError):
-    """An instance cannot move to an agent now. It has not been stopped."""
+    """An instance cannot move to the chosen agent now. The instance has not been stopped."""
 
 
 class _ScriptFailed(MesosctlError):
@@ -53,8 +53,8 @@ class _ScriptFailed(MesosctlError):
 def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]]) -> None:
     """Raise UnfitTarget unless the data of each source volume fits on the disk of its target volume.
 
-    `copies` has pairs of source and target. The free space is measured on the host, because a reservation in Mesos says
-    nothing about it.
+    `copies` has pairs of source and target. The free space is measured on the host, because a disk reservation in Mesos
+    does not guarantee that the space is really free.
     """
     needed: Counter[str] = Counter()
     for source, target in copies:
@@ -72,8 +72,8 @@ def require_space(context: ClusterReader, copies: Sequence[tuple[Volume, Volume]
 def provide_image(context: ClusterReader, host: Host, app: str, image: Image) -> None:
     """Pull an image onto a host, with the Docker socket and the registry credentials of the host's agent.
 
-    A cached image is enough unless the app always pulls. Raises UnfitTarget if the pull fails, but only warns if the
-    app may have credentials of its own.
+    A cached image is enough, unless the app is set to always pull. Raises UnfitTarget if the pull fails. If the app may
+    have its own registry credentials, a failed pull only causes a warning.
     """
     flags = agent_flags(context.cluster, host)
     script = _PULL_SCRIPT.format(
@@ -90,8 +90,8 @@ def provide_image(context: ClusterReader, host: Host, app: str, image: Image) ->
         if not image.may_have_login:
             fix = f"bring the registry or that tag back, or give the app another image: mesosctl app update {app} FILE"
             raise UnfitTarget(problem, fix=fix) from None
-        # The app's own credentials are secrets that only its task gets, so the task may still be able to pull. If that
-        # fails too, the instance returns to its original volume.
+        # The app's own credentials are secrets that only its task gets, so the task may still be able to pull the
+        # image. If the task's pull fails too, the move is undone, and the instance returns to its original volume.
         context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
 
 
