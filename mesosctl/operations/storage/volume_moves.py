@@ -173,7 +173,7 @@ def move_volumes(
             raise
 
 
-def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) -> None:
+def give_up_volumes(context: ClusterWriter, host: Host, agent_hostnames: Collection[str]) -> None:
     """Tell Marathon to abandon the volumes on the host. The apps then start with empty volumes.
 
     `agent_hostnames` are the names by which Marathon may know the host's agent.
@@ -186,7 +186,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
         try:
             listed = residents.list()
         except ResidentsUnsupported:
-            losses = volume_plan.plan_without_move_support(workloads, names, "").losses
+            losses = volume_plan.plan_without_move_support(workloads, agent_hostnames, "").losses
             if losses:
                 context.record_change("volumes given up", host.name)
                 # This Marathon has no API for residents, but wiping an instance discards its volumes too.
@@ -195,7 +195,7 @@ def give_up_volumes(context: ClusterWriter, host: Host, names: Collection[str]) 
 
         for resident in listed:
             for site in (resident.spare, resident.site):
-                if site and is_on(site, names):
+                if site and is_on(site, agent_hostnames):
                     context.record_change(f"volumes of {resident.id} given up", host.name)
                     residents.give_up(resident.id, site.host)
 
