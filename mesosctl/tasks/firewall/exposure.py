@@ -1,7 +1,7 @@
 """Finds ports that are meant only for the cluster, but that a host's firewall opens to everybody.
 
-The cause is always a rule that mesosctl did not add. For example, the default zone of the RHEL family allows the
-service `cockpit`, whose port is also that of Prometheus. `mesosctl check` reports these ports.
+The cause is always a rule that mesosctl did not add. For example, the default firewalld zone of the RHEL family allows
+the service `cockpit` on port 9090, and Prometheus uses the same port. `mesosctl check` reports such ports.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ class FirewallGap(NamedTuple):
     """A firewall setting that lets everybody connect to a TCP port, or to a range of ports."""
 
     span: str
-    """`9090` or `9000-9099`."""
+    """The port or range, such as `9090` or `9000-9099`."""
     description: str
     """The setting, in words for the operator."""
     remedy: str
     """How the operator can remove the setting."""
 
     def includes(self, port: Port) -> bool:
-        """Return whether this gap opens the port, or any part of it if it is a range."""
+        """Return whether this gap opens `port`. If `port` is a range, any overlap counts."""
         first, _, last = self.span.partition("-")
         if not f"{first}{last}".isdigit():
             return False
@@ -45,9 +45,10 @@ class ExposedPort(NamedTuple):
 
 
 def find_exposed_ports(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
-    """Yield each port of the host that everybody can reach although only the cluster should.
+    """Yield each port of the host that everybody can reach, although only the cluster's hosts should reach it.
 
-    The SSH port is not reported, and neither is a zone that accepts all traffic. Both are the operator's decision.
+    The SSH port is not reported. A firewalld zone that accepts all traffic is not reported either. In both cases, the
+    operator is assumed to want that.
     """
     zones = rules.find_host_zones(host, facts)
     gaps = [gap for zone in zones for gap in _find_gaps_in_zone(zone, facts.firewall)]
@@ -77,10 +78,10 @@ def _find_gaps_in_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[Firewall
 
 
 def _find_gaps_in_rules(firewall: FirewallFacts, zones: list[Zone]) -> Iterator[FirewallGap]:
-    """Yield a gap for each ufw rule, and each rich rule in these firewalld zones, that admits any source address.
+    """Yield a gap for each rule that admits any source address: ufw's rules, and the rich rules in firewalld's `zones`.
 
     The rules that mesosctl has added are left out, because `mesosctl bootstrap` removes them once they are no longer
-    needed. Of firewalld's rules, only those of the runtime configuration count.
+    needed. For firewalld, only the runtime configuration is checked.
     """
     zone_names = {zone.name for zone in zones}
     allowing_rules = firewall.present - firewall.denied

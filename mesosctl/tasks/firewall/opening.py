@@ -1,7 +1,8 @@
-"""Opens the cluster's ports in a host's firewall (firewalld or ufw), if that is already active.
+"""Opens the cluster's ports in a host's firewall, if firewalld or ufw is already active on the host.
 
-It never enables a firewall, and never reloads one. The rules are added before any service is configured, so that a new
-host is admitted by the others before it connects to them. The module `closing` removes obsolete rules.
+This module never enables or reloads a firewall. The rules are added on all hosts before any service is configured. So
+when a new host first connects to the existing hosts, their firewalls already admit it. The module `closing` removes
+obsolete rules.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ TITLE = "Firewall"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the commands that report problems with the host's firewall, and add its missing rules.
 
-    If firewalld does not respond, the first command fails. Other problems are only shown as notes. The host runs a
-    command's `apply` only if its `check` fails.
+    Each `Command` is shell code: the host runs `apply` only if `check` fails. If firewalld does not respond, the result
+    begins with a command that always fails, which stops the run on that host. Other problems are only shown as notes.
     """
     firewall = facts.firewall
     commands: list[Resource] = []

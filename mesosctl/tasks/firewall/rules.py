@@ -1,12 +1,12 @@
-"""Computes the firewall rules that a host needs for the cluster, and compares them with those that it has.
+"""Computes the firewall rules that a host needs for the cluster, and compares them with the host's current rules.
 
 `tasks/ports.py` lists the ports of each host. A "public" port is opened to everybody. Any other port is opened only to
 its "callers", the hosts of the cluster that connect to it. A port's `span` is its number or range as text.
 
-Both ufw and firewalld are supported. A rule's "store" is where it is kept: in ufw, or in firewalld's runtime or
-permanent configuration. firewalld needs each rule in both of its stores.
+Both ufw and firewalld are supported. A rule's `store` says where the rule is kept: in ufw, in firewalld's runtime
+configuration, or in firewalld's permanent configuration. firewalld needs each rule in both of its stores.
 
-This module changes nothing. `opening` and `closing` turn its results into commands.
+This module changes nothing. The modules `opening` and `closing` turn its results into commands.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ def is_managed(cluster: Cluster) -> bool:
 def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     """Return whether the port should be open to everybody.
 
-    A port is public if users connect to it, unless the service behind it accepts changes without a password. Only the
-    cluster's own hosts may reach such a service.
+    A port is public if users connect to it. The exception is a service that accepts changes without a password. Only
+    the cluster's own hosts may reach such a service.
     """
     services = (component for component in components.list_components(host) if component.service == port.program)
     return port.for_users and not any(component.open_to_all(cluster, host) for component in services)
@@ -58,7 +58,8 @@ def build_fact_variables(cluster: Cluster) -> dict[str, str]:
 def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
     """Return the names of the host's callers whose IP addresses are unknown.
 
-    These cannot get a rule, because firewalls do not accept host names. A host's `ip` is still a name in that case.
+    If mesosctl could not resolve a host's name, the host's `ip` holds that name. Such a caller cannot get a rule,
+    because firewalls do not accept host names.
     """
     roles = frozenset(role for port in ports.list_incoming_ports(cluster, host) for role in port.callers)
     return [
@@ -69,11 +70,11 @@ def list_unresolved_callers(cluster: Cluster, host: Host) -> list[str]:
 
 
 def list_source_addresses(cluster: Cluster, caller: Host) -> list[str]:
-    """Return the IP addresses from which a caller may connect, in the notation in which firewalls list them.
+    """Return the IP addresses that a caller may connect from, written as firewalls print them.
 
-    Loopback addresses and those in the inventory's `lost_hosts` are left out.
+    Loopback addresses are left out, and so are the addresses in the inventory's `lost_hosts`.
     """
-    # A caller that is known by a name with several addresses may use any of them.
+    # If the inventory lists the caller by a name that resolves to several addresses, the caller may use any of them.
     further_ips = caller.place.further_ips if caller.place else ()
     lost = {ipaddress.ip_address(text) for text in cluster.lost_hosts}
     # Firewalls list an IPv6 address without a suffix such as `%eth0`.
@@ -112,9 +113,10 @@ def _build_firewalld_rules(
 ) -> list[FirewallRule]:
     """Return the runtime and permanent firewalld rules that open a port.
 
-    A public port is opened to everybody in `own_zones`, the zones of the host's interfaces. firewalld may assign a
-    caller to another zone by its address, so that caller still needs a rule in the other zone. A zone that accepts all
-    traffic gets no rules.
+    `callers` has the callers' addresses, and `own_zones` has the zones of the host's interfaces. A public port is
+    opened to everybody in `own_zones`. But firewalld may assign a caller to a different zone because of its source
+    address. Such a caller needs its own rule in that zone, even for a public port. A zone that accepts all traffic gets
+    no rules.
     """
     open_zones = own_zones if public else []
     openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
@@ -137,9 +139,9 @@ def list_missing_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Firew
 
 
 def list_missing_rules_for(caller: Host, cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
-    """Return the rules that `host` lacks and that `caller` needs in order to connect to it right now.
+    """Return the missing rules on `host` that keep `caller` from connecting to it right now.
 
-    firewalld's permanent rules are ignored, because they take effect only at its next reload.
+    firewalld's permanent rules are ignored, because they take effect only when firewalld is reloaded.
     """
     sources = {ANY_IPV4, ANY_IPV6, *list_source_addresses(cluster, caller)}
     spans = {port.span for port in ports.list_incoming_ports(cluster, host) if port.callers & caller.roles}
@@ -150,7 +152,7 @@ def list_missing_rules_for(caller: Host, cluster: Cluster, host: Host, facts: Fa
 def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     """Return the rules that mesosctl has added to an active firewall, and that are no longer needed.
 
-    Returns [] while the name of any caller does not resolve, because any of the rules might be for that caller.
+    If the address of any caller is unknown, return an empty list, because any of the rules might be for that caller.
     """
     firewall = facts.firewall
     if not is_managed(cluster) or not firewall.added or list_unresolved_callers(cluster, host):
@@ -163,12 +165,13 @@ def list_obsolete_rules(cluster: Cluster, host: Host, facts: Facts) -> list[Fire
 
 
 def find_host_zones(host: Host, facts: Facts) -> list[Zone]:
-    """Return the firewalld zones of the network interfaces on which the cluster reaches this host."""
+    """Return the firewalld zones of the network interfaces through which the cluster reaches this host."""
     firewall = facts.firewall
     if host.ip in firewall.devices and firewall.devices[host.ip] != "lo":
         devices = {firewall.devices[host.ip]}
     else:
-        # The host's address is on no known interface, or on loopback. The cluster may then use any except Docker's.
+        # The host's address is on no known interface, or only on loopback. So assume that the cluster may use any
+        # interface except loopback and Docker's bridge.
         devices = set(firewall.devices.values()) - {"lo", "docker0"}
 
     zone_by_device = {device: zone.name for zone in firewall.zones for device in zone.interfaces}

@@ -1,8 +1,8 @@
 """Configures the ingress to get TLS certificates from an ACME server, such as Let's Encrypt, and reports failures.
 
-The ingress is the HAProxy in front of the cluster's apps. Its controller orders a certificate for each host name of an
-app. This module builds the ACME part of that controller's settings, and turns its failed orders into problems for
-`mesosctl status` and `doctor`.
+The ingress is the load balancer in front of the cluster's apps. It consists of HAProxy and a controller program, which
+orders a certificate for each host name of an app. This module builds the ACME part of the controller's settings. It
+also turns failed orders into problems for `mesosctl status` and `doctor`.
 """
 
 from __future__ import annotations
@@ -43,10 +43,12 @@ class AcmeCertificate:
 
     name: str
     until: int
-    """When the certificate expires, or 0 if there is none yet."""
+    """When the certificate expires, or 0 if no certificate has been issued yet."""
     next_order: int
     failure: str
-    """Why the last order failed: `validation`, `rate-limit`, `unreachable`, `refused` or `host`. "" if it did not."""
+    """Why the last order failed: `validation`, `rate-limit`, `unreachable`, `refused` or `host`. "" if it did not
+    fail.
+    """
     reason: str
     """The error message of that failure."""
 
@@ -85,8 +87,8 @@ def build_acme_settings(cluster: Cluster, host: Host, acme: Acme, own_certificat
 def report_failed_orders(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
     """Yield a problem for each reason why orders have failed. Host names with the same reason share a problem.
 
-    Failed renewals come first, sorted by expiry, and then names that never had a certificate. After
-    `_MAX_REPORTED_REASONS` reasons, one last problem counts the remaining names.
+    Failed renewals come first, sorted by expiry. Names that never had a certificate follow. If there are more than
+    `_MAX_REPORTED_REASONS` reasons, the rest are summarized in one last problem, which gives only the number of names.
     """
     by_reason: dict[str, list[AcmeCertificate]] = {}
     for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):

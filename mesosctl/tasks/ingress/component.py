@@ -1,10 +1,12 @@
-"""Describes the ingress to commands that handle all services alike, such as `mesosctl status`, `doctor` and `reset`.
+"""Describes the ingress for the commands that handle all services alike: `mesosctl status`, `doctor`, `reset` and more.
 
 The ingress is an HAProxy that makes Marathon's apps reachable under host names and service ports. On each ingress host,
-a controller configures HAProxy and writes a status file. Most of this module reads that file into an `IngressState`,
-and combines the states of all hosts into an `IngressHealth`. `COMPONENT`, at the end, is what the commands use.
+a controller program configures HAProxy and writes a status file. Most of this module reads that file into an
+`IngressState`, and combines the states of all hosts into an `IngressHealth`. The commands use `COMPONENT`, at the end
+of the module.
 
-"Trouble" concerns the ingress itself, and makes it unhealthy. The "problems" in its state concern single apps.
+The status file reports two kinds of fault. The field `trouble` is a fault of the ingress itself, and makes the ingress
+unhealthy. The field `problems` lists faults of single apps, which do not affect the ingress's health.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ _MAX_SHOWN_PROBLEMS = 3
 
 @frozen(kw_only=True)
 class BusyPort:
-    """A service port of an app that the ingress cannot open, because another program on the host listens there."""
+    """A service port of an app that the ingress cannot open, because another program on the host already uses it."""
 
     app: str
     port: int
@@ -74,7 +76,7 @@ class IngressHealth:
     apps: int = 0
     tasks: int = 0
     trouble: str = ""
-    """The trouble of the first host that reports any, preceded by that host's name."""
+    """The `trouble` of the first host that reports any, preceded by that host's name."""
     problems: tuple[str, ...] = ()
     acme_names: int = 0
     """How many host names need a certificate from ACME."""
@@ -86,8 +88,9 @@ class IngressHealth:
         return not self.missing and not self.trouble
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return the ingress's line in the summary of `status`. `unasked`, the hosts that did not respond, is not
-        needed.
+        """Return the ingress's line in the summary of `status`.
+
+        All components get `unasked`, the hosts that did not respond, but the ingress does not need it.
         """
         if not self.addresses:
             return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
@@ -105,10 +108,11 @@ class IngressHealth:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return shell code that prints the controller's status file, under a key that says whether HAProxy responds.
+    """Return shell code that prints the controller's status file for `parse_status`.
 
-    `tell KEY VALUE` prints a value for `parse_status`. The file is useful even if HAProxy does not respond. The
-    controller keeps running while another program has the HTTP port, and then reports which program that is.
+    The shell function `tell KEY VALUE` prints a value under a key. The key is `ingress` if HAProxy responds, and
+    `ingress_closed` if it does not. Even then the file is useful. For example, if another program occupies the HTTP
+    port, the controller keeps running and reports which program that is.
     """
     report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
     is_responding = service.build_response_test(cluster)
@@ -157,7 +161,10 @@ def find_host_problems(state: IngressState) -> Iterator[Problem]:
 
 
 def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealth | None:
-    """Return the health of the ingress in the cluster, or None if it has no hosts or not all of them were queried."""
+    """Return the health of the ingress in the cluster.
+
+    Return None if the cluster has no ingress hosts, or if `hosts` lacks any of them.
+    """
     statuses = select_role_statuses(cluster, Role.INGRESS, hosts)
     if not statuses:
         return None
@@ -184,7 +191,7 @@ def judge_ingress(cluster: Cluster, hosts: Sequence[HostStatus]) -> IngressHealt
 
 
 def _describe_trouble(state: IngressState) -> str:
-    """Return the trouble that a host reports, or else its first occupied port, or ""."""
+    """Return the `trouble` that a host reports. If it reports none, describe its first occupied port, or return ""."""
     if state.trouble or not state.busy_ports:
         return state.trouble
     return state.busy_ports[0].description
@@ -200,7 +207,7 @@ def _describe_rollback_loss(cluster: Cluster) -> str:
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the ingress's folder and files for `reset` to remove, if mesosctl has ever set it up on the host."""
+    """Return the ingress's folder and files for `reset` to remove, if the host has ever had the ingress."""
     # `ownership.paths` are the files and folders that mesosctl has written on the host.
     if service.FOLDER not in facts.ownership.paths:
         return []

@@ -1,11 +1,12 @@
-"""Installs and configures the ingress on a host, or removes it from a host that has lost that role.
+"""Installs and configures the ingress on a host, or removes the ingress from a host that has lost that role.
 
 The ingress makes Marathon's apps reachable under host names and service ports. It consists of the distribution's
-HAProxy and of a controller, a program of mesosctl's own that runs HAProxy within the controller's systemd unit. The
-controller reloads its settings and certificates when they change, so only a new release restarts it.
+HAProxy and a controller, which is a program of mesosctl's own. The systemd unit runs the controller, and the controller
+starts HAProxy. The controller reloads its settings and certificates when they change, so it is restarted only for a new
+release.
 
 `Facts` are what a host has reported about itself. `cluster.vault` has the certificates and passwords of a secured
-cluster, and is None in any other.
+cluster, and is None if the cluster is not secured.
 
 No SELinux boolean such as `haproxy_connect_any` is needed. Under Fedora's policy, the controller and its HAProxy run as
 `unconfined_service_t`, not as `haproxy_t`.
@@ -45,7 +46,9 @@ IDENTITY_FILE = f"{FOLDER}/identity.json"
 POLICY_FILE = f"{FOLDER}/policy.json"
 STATUS_FILE = f"{RUN_DIR}/status.json"
 PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
-"""A sh command that sends a request for each host name to a task, and prints the results as JSON."""
+"""A sh command that makes the controller send a test request for each app's host name, and print the results as
+JSON.
+"""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 """What the controller writes into its data directory. mesosctl never deletes anything else there."""
 _OLDEST_OS_RELEASES = {"debian": 12, "ubuntu": 22, "redhat": 9}
@@ -75,7 +78,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
     unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {build_response_test(cluster)}"
-    # Ingress hosts are restarted one at a time. This command prints `serving` once a host takes part again.
+    # Ingress hosts are restarted one at a time. To know when to move on, mesosctl runs the service's `member` command,
+    # which prints `serving` once the host works again.
     print_state = f"! {{ {ready}; }} || echo serving"
     return [
         *balancers.packages_for_role(cluster, Role.INGRESS, facts),
@@ -98,7 +102,10 @@ def list_managed_files(facts: Facts) -> list[str]:
 
 
 def build_response_test(cluster: Cluster) -> str:
-    """Return a shell command that succeeds if the host's HAProxy responds, with its page for unknown host names."""
+    """Return a shell command that succeeds if the host's HAProxy responds.
+
+    The test request has no host name, so HAProxy should answer with its page for unknown host names.
+    """
     request = make_request_command("127.0.0.1", str(cluster.settings(Ingress).http_port), "/")
     return f"{request} | grep -q '^No app has this host name'"
 
@@ -107,7 +114,7 @@ def build_certificate_files(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the PEM files that the ingress serves, by path. Each has a certificate chain and its private key.
 
     The order matters, because a host name gets the first valid certificate that covers it. The inventory's certificates
-    come first, and the certificate from the cluster's own CA last.
+    come first, and the certificate from the cluster's own CA comes last.
     """
     declared = enumerate(cluster.settings(Ingress).certificates, 1)
     chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in declared}
@@ -160,7 +167,7 @@ def _render_identity(cluster: Cluster, host: Host) -> str:
 def _render_policy(cluster: Cluster) -> str:
     """Return the text of policy.json.
 
-    These settings have their own file because release 0.3 of mesosctl rejects them in settings.json.
+    These settings have their own file, because the controller of mesosctl 0.3 would reject them in settings.json.
     """
     declared = cluster.settings(Ingress)
     document = {
@@ -174,10 +181,10 @@ def _render_policy(cluster: Cluster) -> str:
 
 
 def _choose_marathon_login(cluster: Cluster, host: Host) -> str:
-    """Return the `user:password` with which the controller logs in to Marathon, or "" if it needs none.
+    """Return the `user:password` that the controller uses for Marathon, or "" if Marathon needs no password.
 
-    In a secured cluster, each ingress host has an account with limited rights. Elsewhere, it uses Marathon's
-    `http_credentials`.
+    In a secured cluster, each ingress host has an account with limited rights. In any other cluster, the controller
+    uses the value of Marathon's flag `http_credentials`.
     """
     # `logins.flags` is empty unless Marathon has a file of accounts.
     if cluster.vault and logins.flags(cluster, Role.MARATHON):
@@ -196,7 +203,11 @@ def can_run_haproxy(facts: Facts) -> bool:
 
 
 def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
-    """Yield a problem if the host's OS is too old for the ingress, or if the operator has installed its Marathon."""
+    """Yield a problem for each reason why the ingress cannot work with this host.
+
+    An ingress host's OS may be too old. Or a Marathon host may run a Marathon that the operator has installed, whereas
+    the ingress needs mesosctl's own Marathon.
+    """
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
         yield Problem(
             "ingress-system",

@@ -1,8 +1,8 @@
-"""Describes Marathon to commands that handle all services alike, such as `mesosctl status`, `doctor` and `reset`.
+"""Describes Marathon for the commands that handle all services alike: `mesosctl status`, `doctor`, `reset` and more.
 
-Most of this module serves `status`. It builds the shell code that queries the Marathon on one host, parses the output
-into a `MarathonState`, and combines the states of all hosts into a `MarathonHealth`. `COMPONENT`, at the end, is what
-the commands use.
+Most of this module serves `status`. It builds the shell code that queries the Marathon on one host, and parses the
+output into a `MarathonState`. Then it combines the states of all hosts into a `MarathonHealth`. The commands use
+`COMPONENT`, at the end of the module.
 """
 
 from __future__ import annotations
@@ -41,9 +41,9 @@ from mesosctl.tasks.status import (
     select_role_statuses,
 )
 
+# Marathon 1.7 renamed its metrics. Each tuple has the old name and the new name.
 _APP_COUNT_METRICS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
 _TASK_COUNT_METRICS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
-"""These two tuples each have the name of a metric before Marathon 1.7, and its name since then."""
 
 
 @frozen(kw_only=True)
@@ -51,19 +51,19 @@ class MarathonState:
     """What the Marathon on one host reports about itself."""
 
     standing: str
-    """`leader`, `follower`, or "" if it knows no leader."""
+    """This Marathon's part in the election: `leader`, `follower`, or "" if it knows no leader."""
     apps: int = 0
-    """The number of apps. Only the leader reports this field and the following ones."""
+    """The number of apps. Only the leader reports this field and all fields below."""
     tasks: int = 0
     """The number of running tasks."""
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
     set_aside: tuple[Problem, ...] = ()
-    """A problem for each stored item that Marathon has set aside, because it cannot act on it."""
+    """A problem for each stored item, such as an invalid app, that Marathon cannot act on and has set aside."""
     held_apps: tuple[HeldApp, ...] | None = None
-    """Apps and pods that are kept stopped since a backup was restored.
+    """Apps and pods that Marathon has kept stopped ever since a backup was restored.
 
-    This is None if this Marathon is too old to list them.
+    It is None if this Marathon is too old to list them.
     """
     blocked_jobs: tuple[BlockedJob, ...] = ()
     """Jobs that miss their runs because of an unreachable agent."""
@@ -116,13 +116,14 @@ class MarathonHealth:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return shell code that prints whether the host's Marathon leads.
+    """Return shell code that prints whether the host's Marathon is the leader.
 
-    On the leader, which alone knows the apps and tasks, it also prints their numbers, the diagnoses of apps in trouble,
-    and the items that are set aside.
+    Only the leader knows the apps and tasks. So on the leader, the code also prints the numbers of apps and tasks, the
+    diagnoses of apps in trouble, and the items that are set aside.
 
-    `tell KEY VALUE` prints a value for `parse_status`, and `metrics PATTERN` prints the matching metrics. Before that,
-    `sed` replaces each `{"value": N}` with N. `pack_output` compresses a response into one word.
+    The code uses two shell functions. `tell KEY VALUE` prints a value for `parse_status`. `metrics PATTERN` prints the
+    matching metrics from its input, after `sed` has replaced each `{"value": N}` with N. `pack_output` compresses a
+    response into one word.
     """
     metric_patterns = " ".join(f"-e {name}" for name in (*_APP_COUNT_METRICS, *_TASK_COUNT_METRICS))
     return f"""\
@@ -170,7 +171,10 @@ def _suggest_repair(item: SetAside) -> str:
 
 
 def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHealth | None:
-    """Return Marathon's health in the cluster, or None if it has no hosts or not all of them were queried."""
+    """Return Marathon's health in the cluster.
+
+    Return None if the cluster has no Marathon hosts, or if `hosts` lacks any of them.
+    """
     statuses = select_role_statuses(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
@@ -218,19 +222,23 @@ def _find_subscribed_frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] 
 
 
 def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the files and links that `reset` must remove, for each home folder that Marathon has had on the host."""
+    """Return the files and links that `reset` must remove.
+
+    The inventory's `marathon.home` may have changed over time, so every folder that the host has used is covered.
+    """
     leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
         former_cluster = replace(cluster, marathon=replace(cluster.marathon, home=home))
-        # For a host without roles, `configuration.resources` returns the removal of Marathon's files.
+        # Pretend that the host has no roles. `configuration.resources` then returns the removal of Marathon's files.
         leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
-        # These are the links into mesosctl's own Marathon, as installed with its own Mesos or next to Apache's.
+        # The home folder also has links to mesosctl's own Marathon. They point to `MARATHON` in a cluster with
+        # mesosctl's own Mesos, and to `MARATHON_ALONE` in a cluster with Apache Mesos.
         leftovers += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
     return leftovers
 
 
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
-    """Return what anyone can do through this Marathon without a password, or "" if it requires one.
+    """Return what anyone can do through this Marathon without a password, or "" if it requires a password.
 
     Apps can run as any user, so an open Marathon lets anyone run commands as root.
     """

@@ -1,12 +1,13 @@
 """Writes Marathon's start script, its credentials, and the systemd unit or init script that runs it.
 
-The install guide's chapter "Marathon" inserts the path of the native library and the flags into `bin/start`. But that
-file belongs to Marathon, and the next release replaces it. So mesosctl writes a wrapper, `bin/start-marathon`, which
-sets the variables and calls `bin/start` with the flags. This works for both Apache's Marathon and mesosctl's own
-implementation, which is called "bundled".
+Marathon needs the path of Mesos' native library, and its flags. In a manual installation, these are inserted into
+Marathon's `bin/start` (see docs/install-guide.md). But that file belongs to Marathon, and the next release replaces it.
+So mesosctl writes a wrapper, `bin/start-marathon`, which sets the variables and calls `bin/start` with the flags. This
+works both for Apache's Marathon and for mesosctl's own implementation, which is called "bundled".
 
-The module `flags` decides the values. Credentials are passed in the environment (`MARATHON_X` stands for `--x`), so
-that the process list does not show them. A file with `notify=(NAME,)` restarts Marathon when it changes.
+The module `flags` decides the values of the flags. Credentials are passed as environment variables (`MARATHON_X` stands
+for `--x`), so that the process list does not show them. A file with `notify=(NAME,)` restarts Marathon when the file
+changes.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    """Split the flags into those that may appear on the command line, and environment variables for the secret ones."""
+    """Split the flags in two: command-line arguments, and environment variables for the flags that are secret."""
     secret_flags = set(MARATHON_SECRETS)
     if cluster.zookeeper.credentials:
         secret_flags |= {"master", "zk"}  # their URLs contain the login
@@ -72,7 +73,7 @@ def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[
 def _build_tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     """Return the environment variables with Marathon's TLS settings for the masters and for ZooKeeper."""
     variables = mesos_security.tls_variables(cluster, configuration_directory(cluster))
-    # The bundled Marathon gets these even if the cluster's Mesos is Apache's.
+    # The bundled Marathon gets the ZooKeeper variables even if the cluster runs Apache Mesos.
     if runs_bundled(cluster, host, facts):
         variables |= zookeeper_tls.build_client_variables(cluster)
     return variables
@@ -81,9 +82,9 @@ def _build_tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str
 def _build_start_script(
     cluster: Cluster, arguments: Mapping[str, str], *, has_variables: bool, is_bundled: bool
 ) -> File:
-    """Return `bin/start-marathon`. `has_variables` says whether it must load the file of credentials."""
-    # The template has fixed places for the flags that the install guide uses. The other flags stand before and after
-    # those, and must keep their order, because any change to the script restarts Marathon.
+    """Return `bin/start-marathon`. `has_variables` says whether the script must load the file of credentials."""
+    # The template writes `--master` and `--zk` at a fixed place, with the `leading` flags before them and the `further`
+    # flags after them. The flags must keep their order, because any change to the script restarts Marathon.
     leading, further = split_at(arguments, "master", "zk", "hostname")
 
     content = render(
@@ -111,10 +112,10 @@ def _build_credentials_file(cluster: Cluster, variables: Mapping[str, str]) -> R
 
 
 def _build_keystore(cluster: Cluster, host: Host) -> Resource:
-    """Return the resource that installs the keystore with Marathon's certificate, or removes it if none is needed.
+    """Return the resource that installs the keystore with Marathon's certificate, or removes an unneeded keystore.
 
-    Only a secured cluster has a keystore. It comes from `cluster.vault`, which has the cluster's certificates. A
-    keystore is binary and a `File` holds text, so a command writes it.
+    Only a secured cluster has a keystore. It comes from `cluster.vault`, which has the cluster's certificates. A `File`
+    can hold only text, so a shell command writes the binary keystore.
     """
     path = cluster.marathon.keystore
     certificate = cluster.vault.hosts.get(host.name) if cluster.vault else None
@@ -127,8 +128,9 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     has_content = f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null"
     is_private = f'[ "$(stat -L -c %a {file})" = 600 ] && [ -O {file} ]'
 
-    # The host's manifest lists the files that mesosctl has created. The shell function `record` adds a line to it, and
-    # `forget` removes one. `ascend` deletes the empty folders that mesosctl has created above a file.
+    # The host's manifest lists the files that mesosctl has created. The commands below use three of mesosctl's shell
+    # functions. `record` adds a line to the manifest, and `forget` removes a line. `ascend` deletes the parent folders
+    # of a file, if mesosctl has created them and they are now empty.
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
     write = f"printf %s {certificate.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
     return FileCommand(

@@ -25,9 +25,9 @@ def read_diagnoses(packed_response: str) -> tuple[Diagnosis, ...]:
 
 
 def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
-    """Return the apps that are kept stopped since a backup was restored, from a packed response.
+    """Return the apps that Marathon has kept stopped ever since a backup was restored.
 
-    Returns None for releases of mesosctl before 0.7, which do not list them.
+    Return None if the response does not list them, as with the Marathon of mesosctl before 0.7.
     """
     try:
         return msgspec.convert(unpack_json_object(packed_response).get("heldApps"), tuple[HeldApp, ...])

@@ -1,8 +1,8 @@
 """Decides the command-line flags of the Marathon on a host.
 
-The module `configuration` writes them into Marathon's start script. Flags are dicts from name to value, in which a flag
-that takes no value has the value "". A host runs either Apache's Marathon or mesosctl's own implementation, which is
-called "bundled". Some flags depend on which of the two it runs.
+The module `configuration` writes the flags into Marathon's start script. Here they are dicts from name to value, and a
+flag without a value (a switch) has the value "". A host runs either Apache's Marathon or mesosctl's own implementation,
+which is called "bundled". Some flags depend on which Marathon the host runs.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
 
 
 def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
-    """Return all flags of the host's Marathon, including those that depend on which Marathon it runs."""
+    """Return all flags of the host's Marathon, including the flags that depend on which Marathon the host runs."""
     is_bundled = runs_bundled(cluster, host, facts)
     flags = task_user.marathon_flags(cluster, bundled=is_bundled)
     # Long timeouts, so that tasks survive an outage of Marathon.
@@ -27,8 +27,8 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     flags |= limit_flags(cluster.marathon.limits)
     flags |= build_marathon_flags(cluster, host)
 
-    # A Marathon that the operator has installed would not start with a flag or a feature that it does not know. So drop
-    # these two flags, unless the inventory sets them explicitly.
+    # If the operator has installed this Marathon, it would refuse to start with a flag or a feature that it does not
+    # know. So drop `secret_keys` and `enable_features`, unless the inventory sets them explicitly.
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
@@ -43,7 +43,7 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
 
 
 def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Return the flags that follow from the inventory alone. Those in its `marathon.flags` override the others."""
+    """Return the flags that follow from the inventory alone. The inventory's `marathon.flags` take precedence."""
     flags = {
         "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master_endpoint(cluster),
         # Without ZooKeeper, this is empty, and Marathon keeps its state elsewhere.
@@ -55,7 +55,7 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         **logins.flags(cluster, Role.MARATHON),
         **secret_keys.build_flags(cluster),
     }
-    # While the operator's password is being rotated, Marathon accepts a second one from this file.
+    # While the operator's password is being rotated, Marathon accepts a second password from this file.
     if list_extra_marathon_logins(cluster):
         flags["http_logins"] = f"{configuration_directory(cluster)}/http-logins"
 
@@ -66,6 +66,7 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         flags["mesos_authentication_secret"] = authentication.credentials[authentication.marathon].reveal()
         switches["mesos_authentication"] = ""
 
-    # An empty value in `flags` means "not set", whereas a switch has no value by nature.
+    # In `flags`, an empty value means "not set", so those flags are dropped. Switches always have an empty value, which
+    # is why they are collected separately.
     with_values = {flag: value for flag, value in flags.items() if value}
     return {**with_values, **switches, **cluster.marathon.flags}

@@ -1,9 +1,11 @@
 """Helps to change Marathon's principal, the name with which it authenticates to the Mesos masters.
 
 The masters of Apache Mesos remember a framework's principal for as long as they know the framework, and refuse the
-framework under any other principal. This module detects that the principal changes. It builds one command that makes a
-master forget the old principal, and one that waits for Marathon to register again. `operations/parts/principal.py` runs
-them in the right order. On the host, a command's `apply` runs only if its `check` fails.
+framework under any other principal. This module detects a change of Marathon's principal, and builds two commands. The
+first makes a master forget the old principal, and the second waits for Marathon to register again.
+`operations/parts/principal.py` runs them in the right order.
+
+A `Command` is shell code for a host, which runs `apply` only if `check` fails.
 """
 
 from __future__ import annotations
@@ -36,9 +38,9 @@ def get_declared_principal(cluster: Cluster) -> str:
 
 
 def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
-    """Return a principal that a Marathon has run with and that differs from the declared one, or None.
+    """Return the principal that a Marathon was started with, if it differs from the inventory's principal.
 
-    The result is "" if that Marathon ran without a principal.
+    The result is "" if that Marathon was started without a principal, and None if no Marathon differs.
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(PRINCIPAL_FLAG, "") for marathon in marathons if marathon and marathon.started}
@@ -47,12 +49,12 @@ def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str |
 
 
 def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
-    """Return the command that restarts the host's master if it knows Marathon only under an old principal.
+    """Return the command that restarts the host's master, if that master knows Marathon only under an old principal.
 
-    Only the leading master knows frameworks, and it forgets them when it restarts.
+    Only the leading master knows the frameworks, and it forgets them when it restarts.
 
-    Several frameworks may have Marathon's name, because a second Marathon can run as an app of the first. So the check
-    passes as soon as one of them has the declared principal.
+    Several frameworks may have Marathon's name, because a second Marathon can run as an app of the first. So no restart
+    is needed if any of those frameworks has the inventory's principal.
     """
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
@@ -63,9 +65,9 @@ def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
 
 
 def build_registration_wait(cluster: Cluster, host: Host) -> Command:
-    """Return the command that waits until Marathon is registered with the host's master, under the declared principal.
+    """Return the command that waits until Marathon is registered with the host's master under the new principal.
 
-    It succeeds at once on a master that is not the leader.
+    The command succeeds at once on a master that is not the leader.
     """
     follows = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
     framework_query = _build_framework_query(cluster, host)
@@ -84,7 +86,7 @@ def _build_framework_query(cluster: Cluster, host: Host) -> str:
 
 
 def _build_principal_filter(cluster: Cluster) -> str:
-    """Return a shell filter that keeps the lines of frameworks with the declared principal."""
+    """Return a shell filter that keeps the lines of frameworks with the inventory's principal."""
     if principal := get_declared_principal(cluster):
         json_field = f'"principal":{json.dumps(principal)}'
         return f"grep -F {sh(json_field)}"

@@ -1,8 +1,8 @@
 """Declares Marathon's system service, and builds the shell commands that query Marathon on its own host.
 
-`mesosctl bootstrap` enables the service, and `mesosctl start-cluster` starts it. The queries tell a restart when
-Marathon is ready, and provide the data for `mesosctl status`. The endpoints `/v2/leader` and `/metrics` are described
-in Marathon's documentation (docs/docs/rest-api and docs/docs/metrics.md).
+`mesosctl bootstrap` enables the service, and `mesosctl start-cluster` starts it. mesosctl uses the queries to wait for
+Marathon after a restart, and to collect the data for `mesosctl status`. The endpoints `/v2/leader` and `/metrics` are
+described in Marathon's documentation (docs/docs/rest-api and docs/docs/metrics.md).
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _SET_AUTH_HEADER = make_basic_auth_command('"$MARATHON_HTTP_CREDENTIALS"')
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return Marathon's service, and the removal of old releases that are no longer in use."""
+    """Return Marathon's service, and a command that deletes unused releases of mesosctl's runtime from the host."""
     if not host.has(Role.MARATHON):
         return []
 
@@ -35,12 +35,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     service = Service(
         name=NAME,
         manager=facts.init,
-        # A "stranger" is a running Marathon that mesosctl has not started. The service replaces it right away.
+        # Normally the service is only enabled here. But if a Marathon runs that mesosctl has not started (a
+        # "stranger"), the service takes its place, and so must start right away.
         start=NAME in facts.mesos.strangers,
         ready=f'[ -n "$({role_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.marathon.client_port,
-        member=role_query,  # lets a rolling restart leave the leader until last
+        # A rolling restart uses this query to restart the leader last.
+        member=role_query,
         log=log_file(cluster),
     )
     return [service, remove_outdated_releases()]
@@ -49,8 +51,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def build_role_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints whether the host's Marathon is the `leader` or a `follower`.
 
-    It prints nothing if that Marathon knows no leader. Followers forward the request to the leader, so the command
-    compares the leader's address in the response with the host's own.
+    The command prints nothing if that Marathon knows no leader. Leader and followers give the same response to
+    `/v2/leader`, so the command compares the leader's address in the response with the host's own address.
     """
     own_address = re.escape(_get_advertised_endpoint(cluster, host))
     say_leader = rf's|.*"leader" *: *"{own_address}".*|leader|p;t'
@@ -65,13 +67,13 @@ def build_metrics_query(cluster: Cluster, host: Host) -> str:
 
 def build_diagnoses_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the diagnoses of the apps and pods that are in trouble."""
-    # Releases of mesosctl before 0.4 ignore `troubled`, and need the statuses listed.
+    # The Marathon of mesosctl before 0.4 ignores the parameter `troubled`, so the statuses are listed as well.
     before_0_4 = "status=failing&status=waiting&status=unhealthy"
     return build_get_command(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
 
 def build_set_aside_query(cluster: Cluster, host: Host) -> str:
-    """Return a shell command that prints the stored items that Marathon has set aside because it cannot act on them."""
+    """Return a shell command that prints the stored items that Marathon cannot act on, and has set aside."""
     return build_get_command(cluster, host, "/v2/set-aside")
 
 
