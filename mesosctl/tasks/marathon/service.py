@@ -31,18 +31,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return []
 
-    role_query = build_role_query(cluster, host)
+    leadership_query = build_role_query(cluster, host)
     service = Service(
         name=NAME,
         manager=facts.init,
         # Normally the service is only enabled here. But if a Marathon runs that mesosctl has not started (a
         # "stranger"), the service takes its place, and so must start right away.
         start=NAME in facts.mesos.strangers,
-        ready=f'[ -n "$({role_query})" ]',
+        ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
         port=cluster.marathon.client_port,
         # A rolling restart uses this query to restart the leader last.
-        member=role_query,
+        member=leadership_query,
         log=log_file(cluster),
     )
     return [service, remove_outdated_releases()]
