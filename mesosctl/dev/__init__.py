@@ -1,11 +1,12 @@
 """Starts and stops the local development cluster of `mesosctl dev`.
 
-The cluster is three plain processes on this machine: mesosctl's own Mesos master, Mesos agent and Marathon. They are
-called "programs" here. The cluster needs neither root, Docker nor SSH. Each process runs in its own session, so Ctrl-C
-reaches only the command, which then stops the processes in order.
+The cluster consists of three programs that come with mesosctl: a Mesos master, a Mesos agent and Marathon. They run as
+plain processes on this machine, and need neither root, Docker nor SSH. Each process has its own Unix session, so Ctrl-C
+reaches only the `mesosctl dev` command, which then stops the processes in the right order.
 
-The *record*, `dev/cluster.json` in the user's state folder, lists the processes and their URLs. `mesosctl dev stop`
-reads it, and so do the commands that need Marathon.
+The processes and their URLs are listed in the *record*, the file `dev/cluster.json` in the user's state folder.
+`mesosctl dev stop` reads the record to find the processes, and commands such as `mesosctl app` read it to find
+Marathon.
 """
 
 from __future__ import annotations
@@ -35,13 +36,13 @@ from mesosctl.support.polling import wait_until
 
 READY_SECONDS = 60.0
 STOP_SECONDS = 30.0
-"""Seconds that the agent gets to stop its tasks, and that each program gets to exit."""
+"""The time that the agent gets to stop its tasks, and that each program gets to exit."""
 POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
 SECRET_KEYS = "secret-keys"
-"""The name of the file with the keys with which Marathon encrypts secrets."""
+"""The name of the key file that Marathon uses to encrypt secrets."""
 EXECUTOR_KEY = "executor.key"
-"""The name of the file with the key with which the agent signs its executors' tokens."""
+"""The name of the key file that the agent uses to sign its executors' tokens."""
 PORTS = {"master": 5050, "agent": 5051, "marathon": 8080}
 
 
@@ -52,7 +53,9 @@ class DevCluster:
     processes: Mapping[str, int]
     """Process ids, by program."""
     started: Mapping[str, str]
-    """When each process started, in ticks since boot. This detects a process id that has since been reused."""
+    """The start time of each program's process, in ticks since boot. It reveals whether a process id has been
+    reused.
+    """
     urls: Mapping[str, str]
     folder: str
     """The folder with the cluster's state and logs."""
@@ -75,9 +78,9 @@ class DevCluster:
 
 
 def read_cluster_record() -> DevCluster | None:
-    """Return the cluster that this user has started and not stopped, or None.
+    """Return the cluster that this user has started and not stopped, or None if there is no such cluster.
 
-    Its programs may have crashed, and its tasks may still be running.
+    The cluster's programs may have crashed since. Even then, its tasks may still be running.
     """
     try:
         return DevCluster(**json.loads(_record_path().read_text(encoding="utf-8")))
@@ -102,9 +105,11 @@ def refuse_second_cluster() -> None:
 def start(*, keep: bool) -> DevCluster:
     """Start a cluster, and return it once it can run apps.
 
-    With `keep`, it resumes the state of the last cluster that was started with `keep`. The remains of a crashed cluster
-    are cleaned up first. Raises RefusedError if a cluster is already running, and MesosctlError if a program does not
-    start.
+    With `keep`, the cluster uses a fixed folder that is not deleted when it stops. It therefore resumes the state of
+    the last cluster that was started with `keep`.
+
+    If an earlier cluster has crashed, its remains are cleaned up first. Raises RefusedError if a cluster is already
+    running, and MesosctlError if a program does not start.
     """
     refuse_second_cluster()
     if crashed := read_cluster_record():
@@ -139,7 +144,8 @@ def start(*, keep: bool) -> DevCluster:
     except BaseException as error:
         for process in processes.values():
             _send_signal(process, signal.SIGTERM)
-        # Clean up completely only after Ctrl-C. After an error, the logs stay until the next start.
+        # After Ctrl-C, also delete the cluster's folder. After an error, keep the folder until the next start, so that
+        # the user can read the logs.
         if isinstance(error, KeyboardInterrupt):
             started = {program: _read_start_time(process) for program, process in processes.items()}
             stop(
@@ -160,8 +166,8 @@ def start(*, keep: bool) -> DevCluster:
 def stop(cluster: DevCluster) -> None:
     """Stop the apps and the programs, and delete the cluster's folder unless it is to be kept."""
     with _lock_state_folder():
-        # Stop Marathon first, because it would replace the tasks. The agent kills its tasks on SIGUSR1, whereas SIGTERM
-        # would leave them running.
+        # Stop Marathon first, because it would otherwise replace the tasks that the agent kills. The agent gets
+        # SIGUSR1, which makes it kill its tasks. SIGTERM would leave them running.
         _stop_program(cluster, "marathon", signal.SIGTERM)
         if not _stop_program(cluster, "agent", signal.SIGUSR1):
             _kill_orphaned_tasks(cluster)
@@ -175,18 +181,18 @@ def stop(cluster: DevCluster) -> None:
 
 
 def was_stopped(cluster: DevCluster) -> bool:
-    """Return whether another command has stopped the cluster. If one is stopping it right now, wait for that."""
+    """Return whether another command has stopped the cluster. If a stop is in progress, wait until it is complete."""
     with _lock_state_folder():
         return read_cluster_record() != cluster
 
 
 def _lock_state_folder() -> AbstractContextManager[None]:
-    """Return a context manager that holds the lock on the folder of the record."""
+    """Return a context manager that locks the folder that contains the record."""
     return lock_state_folder(ClusterState(_record_path().parent))
 
 
 def _stop_program(cluster: DevCluster, program: str, signal_number: int) -> bool:
-    """Send a signal to a program and wait for it to exit, or kill it after `STOP_SECONDS`.
+    """Send a signal to a program, and wait for it to exit. Kill it if it is still running after `STOP_SECONDS`.
 
     Return False if the program had already crashed, or had to be killed.
     """
@@ -352,7 +358,8 @@ def _read_start_time(process: int) -> str:
     except OSError:
         return ""
 
-    # Field 2 is the command's name in parentheses, and may contain spaces. So split only what follows, from field 3 on.
+    # Field 2 is the command's name in parentheses, and may contain spaces. So split only the text after it. `fields[0]`
+    # is then field 3, the state, and `fields[19]` is field 22.
     fields = stat.rpartition(")")[2].split()
     is_zombie = fields[0] == "Z"
     return "" if is_zombie else fields[19]

@@ -1,4 +1,4 @@
-"""Finds the Docker engine for the local cluster of `mesosctl dev`, and removes the containers that its agent left."""
+"""Finds the Docker engine for the local cluster of `mesosctl dev`, and removes that cluster's containers."""
 
 from __future__ import annotations
 
@@ -12,13 +12,14 @@ from mesosctl.transport.http import HttpServer
 
 DEFAULT_SOCKET = "/var/run/docker.sock"
 AGENT_LABEL = "mesos.agent.work_dir"
-"""The agent labels each of its containers with its work directory."""
+"""The Docker label that the Mesos agent puts on each of its containers. Its value is the agent's work directory."""
 
 
 def find_reachable_socket() -> str:
     """Return the socket of the engine that `docker` would use, or "" if this user cannot connect to it.
 
-    An engine on another machine does not count, because containers mount their sandboxes from this machine.
+    The result is also "" if the engine is on another machine. Such an engine could not mount the tasks' sandboxes,
+    which are folders on this machine.
     """
     scheme, _, path = (os.environ.get("DOCKER_HOST") or f"unix://{DEFAULT_SOCKET}").partition("://")
     if scheme == "unix":
@@ -30,7 +31,7 @@ def find_reachable_socket() -> str:
 def remove_containers(path: str, work_dir: str) -> None:
     """Remove the containers of the agent that has this work directory. `path` is the engine's socket.
 
-    Errors are ignored, since the engine may be gone.
+    Errors are ignored, since the engine may no longer be running.
     """
     engine = HttpServer("http://docker", dial=lambda host, port: _connect(path))
     query = {"all": "true", "filters": json.dumps({"label": [f"{AGENT_LABEL}={work_dir}"]})}

@@ -1,20 +1,20 @@
-"""Packs the runtime, mesosctl's own implementation of Mesos and Marathon, into an archive for a host.
+"""Packs the runtime into an archive for a host. The runtime is mesosctl's own implementation of Mesos and Marathon.
 
-The archive is called a *bundle*. There is one for each *platform*: a Python, an architecture and a C library. It is
-laid out like an installation prefix of Apache Mesos. "The guide" is the install guide, docs/install-guide.md.
+The archive is called a *bundle*. A separate bundle is needed for each `Platform`, which is a combination of a Python,
+a CPU architecture and a C library. A bundle is laid out like an installation prefix of Apache Mesos:
 
-    sbin/         mesos-master, mesos-agent and the guide's start scripts
+    sbin/         mesos-master, mesos-agent, and scripts that start and stop a cluster
     libexec/      mesos-executor
-    marathon/     bin/start, and the guide's app as an example
-    etc/mesos/    the templates of the guide's files
-    lib/mesosctl/ a virtual environment around the host's Python, with the runtime and its dependencies
+    marathon/     bin/start, and an example app
+    etc/mesos/    templates of configuration files
+    lib/mesosctl/ a virtual environment for the host's Python, with the runtime and its dependencies
 
-A bundle needs nothing from the host but its Python, and works wherever it is unpacked. The same content always gives
-the same bytes, so a digest identifies a version.
+A bundle needs nothing from the host but its Python, and works wherever it is unpacked. Packing the same content always
+gives the same bytes, so the archive's SHA-256 digest identifies a build.
 
-Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. The digest is only known after packing, so the
-cache also has a small *mark* file for each bundle. The mark is named `FINGERPRINT.sha256`, after a hash of the bundle's
-inputs, and contains the digest.
+Bundles are cached in the cluster's state folder as `DIGEST.tar.gz`. But the digest is only known after packing, so it
+cannot be the cache's key. The key is a fingerprint of the bundle's inputs. For each bundle, the cache has a small
+*mark* file named `FINGERPRINT.sha256`, which contains the digest.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ FORMAT = "3"
 MAX_CACHED_BUNDLES = 4
 """The number of archives that the cache keeps."""
 COMPRESSION = 4
-"""gzip's compression level. The default takes twice as long to save 4 %, and all hosts wait meanwhile."""
+"""gzip's compression level. The default level saves only 4 % more, but takes twice as long, and delays all hosts."""
 MTIME = 315532800
 """The modification time of every file in the archive: 1980-01-01."""
 
@@ -63,7 +63,7 @@ LINKS = {
     "sbin/mesos-start-slaves.sh": "mesos-start-agents.sh",
     "sbin/mesos-stop-slaves.sh": "mesos-stop-agents.sh",
 }
-"""The symbolic links for the older names with "slave", each with its target."""
+"""Symbolic links for the older names that contain "slave". Each link's path maps to its target."""
 LAUNCHER_TEMPLATE = """\
 #!/bin/sh
 # Runs {module} with the Python packages next to it, wherever this prefix is.
@@ -74,7 +74,7 @@ release=${{self%/{path}}}
 FIRST_STEPS = {runtime_programs.MARATHON.path: '. "$release/lib/mesosctl/marathon-by-hand.sh"\n'}
 """Shell lines that a launcher runs before its program, by the launcher's path."""
 _ROOT = "mesos"
-"""The first folder level, which is dropped when the archive is unpacked."""
+"""The top-level folder in the archive. It is dropped when the archive is unpacked."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,9 +87,10 @@ class ArchiveEntry:
 
 
 def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with a bundle for each platform among the hosts that run the bundled runtime.
+    """Return a copy of the cluster whose `bundles` has a bundle for each platform that its hosts need.
 
-    `facts` is keyed by host name. Bundles that are not cached are packed first. Raises MesosctlError if that fails.
+    `facts` has what is known about each host, by host name. Hosts that do not run the runtime, such as hosts with
+    Apache Mesos, need no bundle. Bundles that are not cached are packed first. Raises MesosctlError if that fails.
     """
     bundles: dict[Platform, Bundle] = {}
     for host in cluster.hosts:
@@ -102,10 +103,11 @@ def attach_bundles(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
-    """Return the bundle for a platform from the cache in `folder`, packing it first if it is missing or damaged.
+    """Return the bundle for a platform from the cache in `folder`. Pack it first if it is missing or damaged.
 
-    The dependencies that are installed on this machine are packed if they run on the platform. Otherwise they are
-    downloaded, possibly through the proxy of `cluster`. Raises MesosctlError if the download or the packing fails.
+    If the runtime's Python dependencies are installed on this machine in builds that run on the platform, the installed
+    files are packed. Otherwise the dependencies are downloaded, possibly through the proxy of `cluster`. Raises
+    MesosctlError if the download or the packing fails.
     """
     with ExitStack() as stack:
         try:
@@ -136,19 +138,24 @@ def ensure_bundle(platform: Platform, folder: Path, cluster: Cluster | None = No
 
 
 def _is_intact(archive: Path) -> bool:
-    """Return whether a cached bundle exists, and still has the checksum that its name states."""
+    """Return whether a cached bundle exists, and its content still has the digest that is in its file name."""
     return archive.exists() and archive.name == f"{hashlib.sha256(archive.read_bytes()).hexdigest()}.tar.gz"
 
 
 def fits_platform(platform: Platform, version: str, interpreter: str, architecture: str) -> bool:
-    """Return whether a bundle that mesosctl `version` packed for this interpreter and architecture suits a platform."""
+    """Return whether a bundle that was packed elsewhere can be used on `platform`.
+
+    The other arguments describe the bundle: the version of mesosctl that packed it, and the Python interpreter and the
+    architecture that it was packed for.
+    """
     return (version, interpreter, architecture) == (__version__, platform.interpreter, platform.architecture)
 
 
 def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> None:
-    """Add a bundle to the cache that the same release of mesosctl has packed on another machine.
+    """Add a bundle from another machine to the cache. The same release of mesosctl must have packed it.
 
-    This is done only if the platform has no cached bundle, and packing one on this machine would require a download.
+    Nothing is done if the platform already has a cached bundle, or if this machine can pack a bundle without
+    downloading anything.
     """
     mark = folder / f"{_fingerprint_inputs(platform)}.sha256"
     if not mark.exists() and not dependencies.installed_fits(platform):
@@ -158,9 +165,9 @@ def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> N
 
 
 def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
-    """Return all files and links of a bundle, by their path in it.
+    """Return all files and links of a bundle, by their path in the archive.
 
-    `packages` maps the path of each dependency's file below site-packages to that file on this machine.
+    `packages` has the files of the dependencies. It maps each path below site-packages to the file on this machine.
     """
     environment = "lib/mesosctl"
     site = f"{environment}/lib/python{platform.python[0]}.{platform.python[1]}/site-packages"
@@ -189,7 +196,7 @@ def collect_entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) 
 
 
 def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
-    """Return the entries as a gzipped tarball. The same content gives the same bytes, whoever packs it and when."""
+    """Return the entries as a gzipped tarball. The bytes depend only on the content, not on the user or the time."""
     data = io.BytesIO()
     with (
         gzip.GzipFile(filename="", mode="wb", compresslevel=COMPRESSION, fileobj=data, mtime=0) as compressed,
@@ -207,7 +214,7 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
 
 
 def _list_runtime_files() -> Iterator[tuple[str, Traversable]]:
-    """Yield the path and the file of each part of mesosctl that hosts need: `runtime/`, `shared/` and `__init__.py`."""
+    """Yield each file of mesosctl that hosts need, with its path. These are `runtime/`, `shared/` and `__init__.py`."""
     root = importlib.resources.files("mesosctl")
     yield "mesosctl/__init__.py", root.joinpath("__init__.py")
     for package in ("runtime", "shared"):
@@ -217,7 +224,7 @@ def _list_runtime_files() -> Iterator[tuple[str, Traversable]]:
 def _walk_files(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
     """Yield each file below a folder with its path, which begins with `prefix`. Bytecode and Markdown are skipped."""
     for item in sorted(folder.iterdir(), key=lambda item: item.name):
-        # The Markdown files are guides to the source, which only a checkout has.
+        # Only a source checkout has Markdown files, and they are documentation for developers.
         if item.is_file() and not item.name.endswith((".pyc", ".md")):
             yield prefix + item.name, item
         elif item.is_dir() and item.name != "__pycache__":
@@ -248,7 +255,7 @@ def _fingerprint_inputs(platform: Platform) -> str:
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:32]
 
 
-# Cached, because a bootstrap needs this once for its plan and again for its run.
+# The result is cached, because `mesosctl bootstrap` needs it once for planning and again for applying.
 @functools.cache
 def _installed_versions(platform: Platform) -> tuple[str, ...]:
     return tuple(

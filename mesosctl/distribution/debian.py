@@ -1,8 +1,10 @@
 """Finds the Debian or Ubuntu mirrors and the apt settings that this machine uses.
 
-Two things download their packages from the same mirrors, and so work wherever this machine's apt works: the lab's hosts
-(local containers for trying mesosctl), and the bundles for hosts without internet. The module reads sources.list(5) in
-both of its formats, and the output of `apt-config dump`.
+Two features of mesosctl download packages: the lab, which runs local containers as hosts for trying mesosctl, and
+`bundle create`, which collects packages for hosts without internet. Both use this machine's mirrors and settings, so
+that they work wherever this machine's apt works.
+
+The module reads sources.list(5) in both of its formats, and the output of `apt-config dump`.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ PUBLIC_MIRRORS = {
     "debian": (ARCHIVE, SECURITY),
     "ubuntu": ("http://archive.ubuntu.com/ubuntu", "http://security.ubuntu.com/ubuntu"),
 }
-"""For each distribution, the public mirror of its packages and that of its security updates."""
+"""For each distribution, the URLs of its public package mirror and of its public security mirror."""
 
 DOWNLOAD_SETTING = re.compile(r"Acquire::(?:(?:http|https|ftp)(?:::|\s)|Check-Valid-Until\s|Check-Date\s)")
 """Matches the apt settings that decide whether downloads work: proxies, certificates and date checks."""
@@ -41,7 +43,7 @@ ONE_LINE_SOURCE = re.compile(r"deb\s+(?:\[[^\]]*\]\s+)?(https?://\S+)\s+(\S+)")
 
 @dataclass(frozen=True, slots=True)
 class PackageSource:
-    """Mirrors and apt settings of this machine."""
+    """The mirrors and the apt settings that are copied from this machine to the lab's hosts."""
 
     archive: str
     """The URL of the package mirror."""
@@ -50,7 +52,7 @@ class PackageSource:
     settings: str
     """Lines of an apt.conf."""
     release: Release = Release.BOOKWORM
-    """The Debian release of the lab's hosts. This machine may run a different one."""
+    """The Debian release of the lab's hosts. This machine may run a different release."""
 
     @property
     def sources_list(self) -> str:
@@ -63,7 +65,7 @@ class PackageSource:
 
 
 def find_package_source(etc: Path = Path("/etc"), release: Release = Release.BOOKWORM) -> PackageSource:
-    """Return this machine's Debian mirrors and apt settings. Without Debian on it, the mirrors are the public ones."""
+    """Return this machine's Debian mirrors and apt settings. If it does not run Debian, use the public mirrors."""
     archive, security = find_mirrors("debian", etc)
     return PackageSource(archive, security, read_download_settings(), release)
 
@@ -76,8 +78,8 @@ def find_mirrors(distribution: str, etc: Path = Path("/etc")) -> tuple[str, str]
     archive, security = PUBLIC_MIRRORS[distribution]
     if re.search(rf'^ID="?{distribution}"?$', _read_or_empty(etc / "os-release"), re.MULTILINE):
         entries = list(_read_source_entries(etc / "apt"))
-        # Third-party repositories also name their suites after a release, so a plain `bookworm` proves nothing. Only
-        # the distribution's own mirror has an `-updates` suite.
+        # A suite such as `bookworm` does not identify the distribution's mirror, because third-party repositories use
+        # the same name. Only the distribution's mirror has a suite such as `bookworm-updates`.
         archive = next((uri for uri, suite in entries if suite.endswith("-updates")), archive)
         security = next((uri for uri, suite in entries if suite.endswith("-security")), security)
     return archive, security
@@ -114,7 +116,9 @@ def _read_source_entries(apt: Path) -> Iterator[tuple[str, str]]:
 
 
 def read_download_settings() -> str:
-    """Return the settings of this machine's apt that downloads depend on, as lines of an apt.conf; "" without apt."""
+    """Return this machine's apt settings that affect downloads, as lines of an apt.conf. Return "" if apt is
+    missing.
+    """
     try:
         dump = subprocess.run(["apt-config", "dump"], capture_output=True, text=True, check=True).stdout
     except (OSError, subprocess.CalledProcessError):

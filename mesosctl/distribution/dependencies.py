@@ -1,12 +1,12 @@
 """Collects the PyPI packages that mesosctl's runtime needs, in builds that run on a given host.
 
-The runtime is mesosctl's own Mesos and Marathon. `bundled.py` packs the packages together with it, so that hosts
-download nothing. A package's requirements depend on the Python and the machine that it runs on, so they are evaluated
-for the host's `Platform`.
+The runtime is mesosctl's own implementation of Mesos and Marathon. `bundled.py` puts the runtime and these packages
+into one archive, so that hosts download nothing. A package's requirements depend on the Python version and the machine,
+so they are evaluated for the host's `Platform`.
 
 If all packages are installed on this machine, in builds that also run on the host, the installed files are used.
 Otherwise pip downloads the same versions for the host's Python. pip first tries this machine's own network settings,
-and then the inventory's proxy.
+and then the proxy that the cluster's inventory declares.
 
 The metadata is specified in "Dependency specifiers", "Recording installed projects" and "Platform compatibility tags"
 at packaging.python.org.
@@ -42,24 +42,24 @@ ARCHITECTURES = ("x86_64", "aarch64")
 
 _UNNEEDED_SUFFIXES = {".c", ".cpp", ".h", ".pxd", ".pxi", ".pyc", ".pyi", ".pyx"}
 _INSTALLATION_RECORDS = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
-"""Files of `.dist-info` that describe the installation on this machine. Licences and metadata are kept."""
+"""The files in `.dist-info` that describe the installation on this machine, and that hosts do not need."""
 _LEGACY_MANYLINUX_TAGS = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
 """The legacy names of manylinux tags, with the version of glibc that each requires."""
 _PIP_TIMEOUT_SECONDS = 600
 """Seconds that one call of pip may take."""
 _PIP_RESET_OPTIONS = ("--no-user", "--prefix=", "--root=/")
-"""pip options that cancel disturbing settings in the user's pip.conf or environment.
+"""pip options that override settings in the user's pip.conf or environment.
 
-Those are the settings that conflict with `--target`, or would install somewhere else. Settings that say where packages
-come from, or which ones are allowed, stay in effect.
+The overridden settings would conflict with `--target`, or would make pip install somewhere else. The user's settings
+for package sources and allowed packages stay in effect.
 """
 _PIP_RESET_VARIABLES = {"PIP_DRY_RUN": "0", "PIP_REQUIRE_VIRTUALENV": "0", "PIP_REQUIRE_VENV": "0"}
-"""Variables that cancel the disturbing settings for which pip has no option. They take precedence over pip.conf."""
+"""Like `_PIP_RESET_OPTIONS`, for settings that no option can turn off. Variables take precedence over pip.conf."""
 
 
 @dataclass(slots=True)
 class PythonDependencies:
-    """The runtime's direct and indirect dependencies on a platform, split into those that were found and the rest."""
+    """The runtime's direct and indirect dependencies on a platform, split into installed and missing packages."""
 
     found: dict[str, metadata.Distribution] = field(default_factory=dict)
     """The installed packages, by name."""
@@ -70,8 +70,8 @@ class PythonDependencies:
 def resolve_dependencies(target: Platform, folders: Sequence[Path] | None = None) -> PythonDependencies:
     """Follow the runtime's requirements on a platform, and return which packages are installed and which are missing.
 
-    Packages are looked up in `folders`, or in this Python environment if that is None. The requirements of a missing
-    package are unknown, and so are not followed.
+    Packages are looked up in `folders`. If `folders` is None, they are looked up in this Python environment. The
+    requirements of a missing package are unknown, and so are not followed.
     """
     path = sys.path if folders is None else [str(folder) for folder in folders]
     result = PythonDependencies()
@@ -86,7 +86,8 @@ def resolve_dependencies(target: Platform, folders: Sequence[Path] | None = None
             if installed:
                 result.found[name] = installed
 
-        # Follow a package's own requirements once for each set of extras with which it is required.
+        # A package can be required several times with different extras. Follow its requirements once for each set of
+        # extras.
         name_and_extras = (name, frozenset(requirement.extras))
         if name not in result.found:
             result.missing[name] = result.missing.get(name, SpecifierSet()) & requirement.specifier
@@ -111,9 +112,10 @@ def _select_requirements(
 
 
 def _make_marker_environments(target: Platform) -> Iterator[dict[str, str]]:
-    """Yield the values of the environment markers on a platform.
+    """Yield two dictionaries with the values of the environment markers on a platform.
 
-    The patch release of the host's Python is unknown, so there is one set for the lowest and one for the highest.
+    The patch version of the host's Python is unknown. So the first dictionary assumes the lowest patch version, and the
+    second the highest.
     """
     version = f"{target.python[0]}.{target.python[1]}"
     for patch in ("0", "99"):
@@ -156,7 +158,8 @@ def _list_supported_tags(target: Platform) -> set[Tag]:
         and target.libc.startswith("glibc ")
         and _parse_libc_version(local_libc) <= _parse_libc_version(target.libc)
     ):
-        # A package that was compiled on this machine has this tag. It runs with the same or a newer glibc.
+        # A package that was compiled on this machine has a tag such as `linux_x86_64`. It runs on hosts with the same
+        # or a newer glibc.
         platforms.append(f"linux_{target.architecture}")
 
     interpreter = _interpreter_tag(target)
@@ -175,24 +178,27 @@ def _parse_libc_version(libc: str) -> tuple[int, int]:
 
 
 def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> list[metadata.Distribution]:
-    """Download the dependencies for a platform into a folder with pip, in the versions that are installed here.
+    """Download the dependencies for a platform into a folder with pip, and return the downloaded packages.
 
-    This machine may be outside the hosts' network, so the cluster's proxy is tried only after this machine's own
-    settings have failed. Return the downloaded packages. Raises MesosctlError if pip fails.
+    Each package gets the version that is installed on this machine. pip first runs with this machine's own settings,
+    because this machine may be outside the hosts' network. If that fails, it tries the cluster's proxy. Raises
+    MesosctlError if pip fails.
     """
+    # This is the environment of this process, plus variables that make pip trust the proxy's CA certificates.
     own_environment = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
     if not (cluster and cluster.proxy.configured):
         return _download_in_rounds(target, folder, own_environment)
 
     try:
-        # Retry only once. Where a firewall drops packets, pip's five retries would delay the proxy by minutes.
+        # Allow only one retry. If a firewall drops the packets, pip's usual five retries would take minutes before the
+        # proxy is tried.
         return _download_in_rounds(target, folder / "own", {"PIP_RETRIES": "1", **own_environment})
     except MesosctlError as direct_error:
         unproxied = {name: value for name, value in own_environment.items() if not name.lower().endswith("_proxy")}
         try:
             return _download_in_rounds(target, folder / "proxy", unproxied | dict(proxy_url.list_variables(cluster)))
         except MesosctlError as proxy_error:
-            # The first line of the error repeats that of `direct_error`. `Mask` hides the proxy's password.
+            # Drop the first line of the message, which is the same in both errors. `Mask` hides the proxy's password.
             proxy_output = Mask(cluster)(proxy_error.what.partition("\n")[2])
             raise MesosctlError(
                 f"{direct_error.what}\nthrough the inventory's proxy:\n{proxy_output}", fix=direct_error.fix
@@ -200,10 +206,10 @@ def fetch(target: Platform, folder: Path, cluster: Cluster | None = None) -> lis
 
 
 def _download_in_rounds(target: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
-    """Download the dependencies in rounds, each into a new subfolder, and return the packages.
+    """Download the dependencies in rounds, each round into a new subfolder, and return the packages.
 
-    Each round downloads what the packages of the earlier rounds require on the host. pip cannot follow the requirements
-    itself, because it would evaluate them for the Python that it runs in.
+    Each round downloads the packages that the earlier rounds' packages require on the host. pip cannot be left to
+    follow the requirements, because it would evaluate them for this machine's Python instead of the host's.
     """
     installed = resolve_dependencies(target)
     # The first round fetches every package that is known to be needed, including those that are installed here.
@@ -282,7 +288,7 @@ def _list_platform_tags(target: Platform) -> list[str]:
 
 
 def list_package_files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
-    """Return the files of these packages that hosts need, as a map from the path below site-packages to the local file.
+    """Return the files of these packages that hosts need. Each path below site-packages maps to the local file.
 
     Tests, C sources, bytecode and the records of the local installation are left out. Licences are kept.
     """

@@ -1,8 +1,11 @@
 """Downloads and verifies release tarballs on the machine where mesosctl runs, before they are sent to the hosts.
 
-A tarball is either declared in the inventory, or it is the *pinned* release of ZooKeeper. That is the version, fixed in
-mesosctl, for servers that do not get ZooKeeper from an OS package. A tarball with an HTTP(S) URL is downloaded into the
-cluster's state folder, and named after its checksum. No tarball is used unless it has the expected SHA-256.
+Most tarballs are declared in the inventory, the YAML file that describes the cluster. There is one other tarball, the
+*pinned* release of ZooKeeper, whose version and checksum are fixed in mesosctl's source. It is for servers that get
+ZooKeeper neither from an OS package nor from a declared tarball.
+
+A tarball with an HTTP(S) URL is downloaded into the cluster's state folder, and named after its checksum. No tarball is
+used unless it has the expected SHA-256.
 """
 
 from __future__ import annotations
@@ -34,13 +37,13 @@ TIMEOUT = 60
 
 
 class DeclaredTarball(NamedTuple):
-    """A tarball, together with the names of the inventory keys that messages about it refer to."""
+    """A tarball, together with the names of the inventory keys that declare it. Error messages mention these keys."""
 
     tarball: Tarball
     location: str
     """The name of the inventory key that says where the tarball is, such as `distribution.tarball`."""
     checksum: str
-    """The name of the inventory key with its SHA-256.
+    """The name of the inventory key that has the tarball's SHA-256, such as `distribution.sha256`.
 
     It is empty for the pinned release of ZooKeeper, whose checksum is not in the inventory.
     """
@@ -53,7 +56,8 @@ class DeclaredTarball(NamedTuple):
 def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """Yield the tarballs that the inventory declares for ZooKeeper, for other components, and for Mesos."""
     # Some components, such as monitoring, have an inventory section that is named after their role.
-    # `COMPONENT_SECTIONS` describes those sections, and `cluster.own` has their values.
+    # `COMPONENT_SECTIONS` maps each such role to a description of its section, whose `model` is the section's class.
+    # `cluster.own` has this cluster's instances of those classes.
     role_by_section_class = {section.model: role for role, section in COMPONENT_SECTIONS.items()}
     component_sections = {role_by_section_class[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **component_sections}.items():
@@ -67,17 +71,21 @@ def list_declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
 
 
 def list_needed_pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
-    """Return a list with the pinned release of ZooKeeper if one of these servers still needs it, or an empty list."""
+    """Return a list with only the pinned release if any of these ZooKeeper servers needs it, and otherwise [].
+
+    Each item of `servers` has the facts that were gathered from one server.
+    """
     if not cluster.zookeeper.tarball:
         for facts in servers:
             # `facts.releases` has the directory and the SHA-256 of each archive that the host has already unpacked.
+            # `HOME` is ZooKeeper's directory.
             if (tarball := choose_tarball(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
                 return [DeclaredTarball(tarball, location="zookeeper.mirror", checksum="")]
     return []
 
 
 def list_pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
-    """Like `list_needed_pinned`, for the cluster's ZooKeeper servers that have an entry in `facts`."""
+    """Call `list_needed_pinned` for the cluster's ZooKeeper servers. `facts` is by host name, and may omit hosts."""
     return list_needed_pinned(
         cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts)
     )
@@ -115,7 +123,7 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
         return path
 
     if tarball.is_remote:
-        # Delete the bad download, or the next run would not download it again.
+        # Delete the bad file. Otherwise the next run would find it, and would not download the tarball again.
         path.unlink()
     if not declaration.checksum:  # the pinned release
         raise MesosctlError(
@@ -131,7 +139,7 @@ def ensure_one(cluster: Cluster, declaration: DeclaredTarball) -> Path:
 
 
 def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path) -> None:
-    """Download a tarball to `path`, trying each route in turn. Raises MesosctlError with the reasons if all fail."""
+    """Download a tarball to `path`, trying each set of proxy settings in turn. Raises MesosctlError if all fail."""
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     address = declaration.tarball.location
     reasons: list[str] = []
@@ -160,9 +168,11 @@ def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path
 
 
 def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
-    """Return the routes on which to try a download, in order. Each is a suffix for error messages, and its proxies.
+    """Return the proxy settings to try for a download, in order.
 
-    One route always uses this machine's own proxy settings, because this machine may be outside the hosts' network. The
+    Each item is a pair of a suffix for error messages, and the proxy URLs by scheme.
+
+    This machine's own proxy settings are always tried, because this machine may be outside the hosts' network. The
     inventory's proxy is normally tried second. For the pinned release it is tried first, unless this machine has a
     proxy of its own.
     """

@@ -1,8 +1,9 @@
 """Downloads Debian and Ubuntu packages, with all their dependencies, for an offline bundle.
 
-A bundle is one file from which hosts without internet access are installed. The apt of this machine resolves and
-downloads the packages in a private root directory (see `root.py`), and accepts only what the repositories' keys have
-signed. See apt.conf(5), sources.list(5) and deb822(5).
+An offline bundle is one file with everything that hosts without internet access need. This machine's apt resolves and
+downloads the packages. It runs with its own root directory, so it neither uses nor changes this machine's installed
+packages. It accepts only packages that the repositories' keys have signed. See apt.conf(5), sources.list(5) and
+deb822(5).
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ INDEX_FIELDS = [
     "Breaks",
     "Replaces",
 ]
-"""The fields that are copied into the bundle's package index: those that apt needs to decide what to install."""
+"""The fields that are copied into the bundle's package index. apt needs these fields to decide what to install."""
 
 CONFIGURATION = """\
 Dir "{root}";
@@ -59,7 +60,10 @@ Acquire::Retries "3";
 
 
 class AptRoot(PackageRoot):
-    """A private apt installation that uses the target distribution's repositories and those of the inventory."""
+    """A private apt installation for one target system, such as Debian 12 on x86_64.
+
+    Callers use `update`, then `find_missing_downloads` and `fetch`, and finally `build_repository`.
+    """
 
     def __init__(
         self,
@@ -71,8 +75,9 @@ class AptRoot(PackageRoot):
     ) -> None:
         """Create apt's directories and configuration in `folder`. Raises RefusedError if apt is not installed.
 
-        `source` is the content of a sources.list to use instead of this machine's mirrors. `settings` is apt.conf text
-        to use instead of this machine's settings. `others` are the repositories that the inventory adds.
+        By default, apt uses this machine's mirrors and settings. `source` replaces the mirrors with the text of a
+        sources.list, and `settings` replaces the settings with the text of an apt.conf. `others` are additional
+        repositories that the cluster needs, such as Docker's.
         """
         super().__init__(folder, system)
         if not shutil.which("apt-get"):
@@ -100,6 +105,7 @@ class AptRoot(PackageRoot):
         )
 
     def update(self) -> None:
+        """Write the sources.list, and fetch the package lists."""
         others = "".join(
             f"deb [signed-by={self._download_key(repository)}] {repository.address}\n" for repository in self._others
         )
@@ -109,6 +115,7 @@ class AptRoot(PackageRoot):
         self._run_checked([*APT, "update"], fix=fix)
 
     def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
+        """Return the files of these packages and their dependencies that have not been downloaded completely yet."""
         fix = "are these the right names for this release?"
         output = self._run_checked([*APT, "--print-uris", "install", *packages], fix=fix)
         # Each line of --print-uris is `'URL' FILE SIZE HASH`.
@@ -122,8 +129,8 @@ class AptRoot(PackageRoot):
     def build_repository(self) -> dict[str, Path]:
         """Verify the downloaded .deb files, and write a `Packages` index that lists them.
 
-        Returns the index and the packages by their file names in the bundle. A file whose SHA-256 differs from the
-        signed package lists is deleted, and MesosctlError is raised.
+        Return the local path of the index and of each package, by the name that the file will have in the bundle. If a
+        file's SHA-256 differs from the signed package lists, delete the file and raise MesosctlError.
         """
         files: dict[str, Path] = {}
         entries = []
@@ -132,7 +139,8 @@ class AptRoot(PackageRoot):
 
         for path in paths:
             record = records.get(_parse_name_and_version(path))
-            if not record:  # left from an interrupted run, and outdated by now
+            # Skip a file that an interrupted run has left, and whose version is no longer in the package lists.
+            if not record:
                 continue
 
             with path.open("rb") as content:
@@ -168,7 +176,7 @@ class AptRoot(PackageRoot):
     def _download_key(self, repository: SignedRepository) -> Path:
         """Download a repository's signing key, and return its path.
 
-        The file is named `.asc` or `.gpg`, because apt tells a text key from a binary one by the suffix.
+        apt needs the suffix `.asc` for a key in text form, and `.gpg` for a binary key.
         """
         path = self._root / f"{repository.name}.key"
         path.unlink(missing_ok=True)

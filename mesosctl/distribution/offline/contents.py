@@ -1,8 +1,8 @@
-"""Reads and writes offline bundles: the files from which hosts without internet access are installed.
+"""Reads and writes offline bundles. A bundle is one file with everything that hosts without internet access need.
 
-A bundle is an uncompressed tar archive. Its first member, `manifest.json`, describes all the others:
+A bundle is an uncompressed tar archive. Its first member, `manifest.json`, describes all the other members:
 
-    manifest.json                        SHA-256 and size of every other member, and what it is for
+    manifest.json                        the SHA-256, the size and the purpose of every other member
     packages/debian-12-x86_64/Packages   index of a flat apt repository
     packages/debian-12-x86_64/*.deb
     packages/rocky-9-x86_64/index.tar    the `repodata` folder of a dnf repository, with the signing keys
@@ -11,8 +11,8 @@ A bundle is an uncompressed tar archive. Its first member, `manifest.json`, desc
     tarballs/SHA256                      tarballs that the inventory refers to by URL
     images/*.tar.gz                      Docker images
 
-A new field of the manifest needs a default, so that old bundles stay readable. A change that older releases of mesosctl
-would misread needs a new format number.
+If you add a field to the manifest, give it a default, so that old bundles stay readable. If older releases of mesosctl
+would misread a change, add a new format number to `FORMATS`.
 """
 
 from __future__ import annotations
@@ -32,7 +32,11 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.support.atomic_files import replacing
 
 FORMATS = {"apt": 1, "dnf": 2}
-"""The lowest format number that supports each package manager. A bundle is written in the lowest possible format."""
+"""The format number that introduced each package manager.
+
+A bundle is written in the lowest format that supports its packages, so that older releases of mesosctl can read it if
+possible.
+"""
 MANIFEST = "manifest.json"
 INDICES = {"apt": "Packages", "dnf": "index.tar"}
 """The file name of the package index, for each package manager."""
@@ -48,7 +52,7 @@ class TargetSystem(msgspec.Struct, frozen=True):
     """An operating system release on one architecture, for which a bundle contains packages."""
 
     os: str
-    """`debian:12`, or `rocky:9` for all of its minor releases."""
+    """The distribution and its major release, such as `debian:12` or `rocky:9`."""
     codename: str
     architecture: str
     """As in `uname -m`."""
@@ -76,20 +80,20 @@ class TargetSystem(msgspec.Struct, frozen=True):
 
 
 class BundledRuntime(msgspec.Struct, frozen=True):
-    """A member that holds mesosctl's own Mesos, packed for one Python on one architecture and C library."""
+    """Describes a member that contains mesosctl's own Mesos, packed for one Python, architecture and C library."""
 
     file: str
     version: str
     """Version of mesosctl."""
     interpreter: str
-    """The path of that Python on the hosts."""
+    """The path of the Python interpreter on the hosts."""
     python: tuple[int, int]
     architecture: str
     libc: str
 
 
 class BundledImage(msgspec.Struct, frozen=True):
-    """A member that holds a Docker image."""
+    """Describes a member that contains a Docker image."""
 
     name: str
     """The name by which apps refer to the image, such as `nginx:1.27`."""
@@ -104,7 +108,7 @@ class BundleManifest(msgspec.Struct, frozen=True):
     created: str
     """The time of creation, such as `2026-05-04 10:30 UTC`."""
     version: str
-    """Version of mesosctl that made it."""
+    """The version of mesosctl that made the bundle."""
     cluster: str
     systems: tuple[TargetSystem, ...] = ()
     runtimes: tuple[BundledRuntime, ...] = ()
@@ -115,7 +119,7 @@ class BundleManifest(msgspec.Struct, frozen=True):
 
 
 class FormatOnly(msgspec.Struct, frozen=True):
-    """The part of a manifest that is the same in every format. It is read first, to detect a format that is too new."""
+    """A manifest's format number alone. It is decoded first, because the other fields may differ in a newer format."""
 
     format: int
 
@@ -143,7 +147,8 @@ class FileRanges(io.RawIOBase):
 
     def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
         """Fill `buffer` from the range that contains the current position, and return the number of bytes read."""
-        range_start = 0  # where the range begins in the joined content; `offset` is where it begins in the real file
+        # `range_start` is where a range begins in the joined content, and `offset` is where it begins in the real file.
+        range_start = 0
         for offset, size in self._ranges:
             if self._at < range_start + size:
                 self._file.seek(offset + self._at - range_start)
@@ -166,7 +171,7 @@ class OfflineBundle:
     path: Path
     manifest: BundleManifest
     places: Mapping[str, tuple[int, int]]
-    """For each member, the offsets of its tar header and of its content in the file."""
+    """For each member, the position of its tar header and the position of its content in the bundle's file."""
 
     @property
     def size(self) -> int:
@@ -178,7 +183,7 @@ class OfflineBundle:
         return io.BufferedReader(FileRanges(self.path, [(content_offset, self.manifest.files[name].size)]))
 
     def archive(self, names: Sequence[str]) -> io.BufferedReader:
-        """Open a tar stream that contains only these members. It is read directly from the bundle."""
+        """Open a tar stream that contains only these members. Their bytes are read directly from the bundle's file."""
         ranges = []
         for name in names:
             header_offset, content_offset = self.places[name]
@@ -195,8 +200,9 @@ class OfflineBundle:
         return next(matching, None)
 
     def verify(self, names: Iterable[str] | None = None) -> None:
-        """Check the SHA-256 of the named members, or of all, against the manifest. Raises RefusedError if one
-        differs.
+        """Compare the SHA-256 of each named member with the manifest. Raises RefusedError if they differ.
+
+        If `names` is None, all members are checked.
         """
         for name in self.manifest.files if names is None else names:
             file = self.manifest.files[name]
@@ -207,10 +213,10 @@ class OfflineBundle:
 
 
 def read(path: Path) -> OfflineBundle:
-    """Open a bundle, and check that all members are complete. Their checksums are left to `OfflineBundle.verify`.
+    """Open a bundle, and check that every member is present and has the right size. Checksums are not verified.
 
-    Raises RefusedError if the file is not a bundle, is damaged or has an unknown format, and MesosctlError if it cannot
-    be read.
+    Raises RefusedError if the file is not a bundle, is damaged or has an unknown format. Raises MesosctlError if the
+    file cannot be read.
     """
     try:
         with _translate_read_errors(path), tarfile.open(path, "r:") as archive:
@@ -263,10 +269,10 @@ def _translate_read_errors(path: Path) -> Iterator[None]:
 
 
 def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> OfflineBundle:
-    """Write a bundle atomically, and return it opened. Raises MesosctlError.
+    """Write a bundle atomically, then open and return it. Raises MesosctlError.
 
-    `files` maps each path in the bundle to the local file with its content. Their sizes and checksums are added to the
-    manifest.
+    `files` maps each path in the bundle to the local file with its content. The files' sizes and checksums are added to
+    the manifest.
     """
     try:
         with (

@@ -1,8 +1,8 @@
 """Creates an offline bundle, for `mesosctl bundle create`.
 
 A bundle is one file with the packages, tarballs and Docker images that hosts without internet access need.
-`BundleMaker` works out what is needed and downloads it into a working folder, and `make_bundle` packs it. The downloads
-stay in that folder until the bundle is written, so that an interrupted run can resume.
+`BundleMaker` works out what is needed, and downloads it into a working folder. `make_bundle` then writes the file. The
+downloads stay in the working folder until the bundle is written, so that an interrupted run can resume.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 ReportProgress = Callable[[str, int, int], None]
-"""A progress callback. It gets what is being fetched, the bytes received so far, and the total (0 if unknown)."""
+"""A progress callback. Its arguments are a description of the download, the bytes received, and the total bytes.
+
+The total is 0 if it is unknown.
+"""
 
 
 @dataclass(slots=True)
@@ -43,9 +46,11 @@ class BundleMaker:
 
     cluster: Cluster
     systems: Sequence[TargetSystem]
+    """The operating systems of the hosts."""
     images: Sequence[str]
+    """The names of the Docker images to include."""
     folder: Path
-    """Where the parts are kept until the file is written."""
+    """The working folder for the downloads."""
     repo_files: Sequence[Path] = ()
     """The .repo files that define the distribution's repositories. Only dnf needs them."""
     _roots: dict[str, PackageRoot] = field(default_factory=dict)
@@ -72,7 +77,11 @@ class BundleMaker:
             self.downloads[system.folder] = set().union(*needed)
 
     def list_tarballs(self) -> list[tarball.DeclaredTarball]:
-        """Return the tarballs that the hosts need, except those that are local files on the control machine."""
+        """Return the tarballs that the hosts need, except those that are local files and need no download.
+
+        Besides the tarballs in the inventory, the list may have mesosctl's default ("pinned") release of ZooKeeper. It
+        is included if a freshly installed host of any of the systems would need it.
+        """
         needed = list(tarball.list_declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
             needed += tarball.list_needed_pinned(self.cluster, map(requirements.make_fresh_host_facts, self.systems))
@@ -102,7 +111,8 @@ class BundleMaker:
         runtimes = []
         for platform in self._list_platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
-            # `bundled` packs mesosctl's own Mesos. Its archive is called a bundle too, and becomes a part of this one.
+            # The module `bundled` packs mesosctl's own Mesos into an archive. It also calls that archive a bundle, but
+            # the archive is only one part of the offline bundle.
             packed = bundled.ensure_bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
@@ -129,8 +139,8 @@ class BundleMaker:
     def _check_repo_files(self) -> None:
         """Raise UsageError unless the `--repo` files match the systems.
 
-        A bundle can have at most one system of the RHEL family. `--repo` is required if it has one, and otherwise not
-        allowed.
+        A bundle can have at most one system of the RHEL family. If it has such a system, `--repo` is required.
+        Otherwise `--repo` is not allowed.
         """
         rhel_systems = sorted({system.os for system in self.systems if system.manager == "dnf"})
         if len(rhel_systems) > 1:
@@ -161,10 +171,11 @@ class BundleMaker:
     def _list_platforms(self) -> list[Platform]:
         """Return the distinct platforms (Python, architecture, libc) for which mesosctl's own Mesos must be packed."""
         platforms: dict[Platform, None] = {}
-        # Make up the facts that a freshly installed host of each system would report.
+        # The platform follows from a host's facts, such as its OS. Use the facts that a freshly installed host of each
+        # system would report.
         host_facts = [requirements.make_fresh_host_facts(system) for system in self.systems]
-        # Only the RHEL family has an `offered_python`, the Python package in the bundle. RHEL hosts that were installed
-        # with python3.11 keep using it, so Mesos is packed for that Python too.
+        # On the RHEL family, Python is one of the bundle's packages, and `offered_python` is that package's name. But
+        # existing hosts may have been set up with python3.11, and they keep using it. So pack Mesos for python3.11 too.
         host_facts += [replace(facts, offered_python="python3.11") for facts in host_facts if facts.offered_python]
 
         for facts in host_facts:
@@ -175,7 +186,11 @@ class BundleMaker:
 
 
 def _report_download_progress(tell: ReportProgress, what: str, bytes_before: int, size: int, bytes_now: int) -> None:
-    """Report how many of `size` bytes this run has downloaded. `bytes_before` were downloaded by earlier runs."""
+    """Report how many of `size` bytes this run has downloaded.
+
+    `bytes_now` is the current size of all downloaded files. It includes `bytes_before`, which earlier runs have
+    downloaded.
+    """
     tell(what, bytes_now - bytes_before, size)
 
 
