@@ -342,19 +342,19 @@ def _choose_ports() -> dict[str, int]:
     return ports
 
 
-def _send_signal(process: int, signal_number: int) -> None:
+def _send_signal(pid: int, signal_number: int) -> None:
     with suppress(ProcessLookupError):
-        os.kill(process, signal_number)
+        os.kill(pid, signal_number)
 
 
-def _read_start_time(process: int) -> str:
+def _read_start_time(pid: int) -> str:
     """Return the start time of a process (field 22 of /proc/PID/stat), or "" if it has exited or is a zombie."""
     # Reap the process if it is our child and has exited.
     with suppress(ChildProcessError):
-        os.waitpid(process, os.WNOHANG)
+        os.waitpid(pid, os.WNOHANG)
 
     try:
-        stat = Path(f"/proc/{process}/stat").read_text(encoding="ascii", errors="replace")
+        stat = Path(f"/proc/{pid}/stat").read_text(encoding="ascii", errors="replace")
     except OSError:
         return ""
 

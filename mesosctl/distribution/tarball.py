@@ -179,11 +179,13 @@ def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> lis
     address = urllib.parse.urlsplit(declaration.tarball.location)
     proxy = cluster.proxy
     local_proxies = urllib.request.getproxies()
-    proxies = {scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url}
+    inventory_proxies = {
+        scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url
+    }
 
-    routes = [("", local_proxies)]
-    if address.scheme in proxies and not no_proxy.covers(cluster, address.hostname or ""):
+    attempts = [("", local_proxies)]
+    if address.scheme in inventory_proxies and not no_proxy.covers(cluster, address.hostname or ""):
         is_pinned = not declaration.checksum
         is_first = is_pinned and address.scheme not in local_proxies
-        routes.insert(0 if is_first else 1, (" (through the inventory's proxy)", proxies))
-    return routes
+        attempts.insert(0 if is_first else 1, (" (through the inventory's proxy)", inventory_proxies))
+    return attempts

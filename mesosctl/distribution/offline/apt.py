@@ -106,12 +106,12 @@ class AptRoot(PackageRoot):
 
     def update(self) -> None:
         """Write the sources.list, and fetch the package lists."""
-        others = "".join(
+        extra_sources = "".join(
             f"deb [signed-by={self._download_key(repository)}] {repository.address}\n" for repository in self._others
         )
-        (self._root / "etc/apt/sources.list").write_text(self._source + others)
-        also = ", and the inventory's repositories and their keys" if others else ""
-        fix = f"check the mirrors and the proxy of this machine's apt{also}, then run this again"
+        (self._root / "etc/apt/sources.list").write_text(self._source + extra_sources)
+        extra_advice = ", and the inventory's repositories and their keys" if extra_sources else ""
+        fix = f"check the mirrors and the proxy of this machine's apt{extra_advice}, then run this again"
         self._run_checked([*APT, "update"], fix=fix)
 
     def find_missing_downloads(self, packages: Sequence[str]) -> set[Download]:
