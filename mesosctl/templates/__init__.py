@@ -25,11 +25,11 @@ FOLDER = Path(__file__).parent
 
 @functools.lru_cache(maxsize=64)
 def render(path: str, shared_values: NamedTuple | None = None, /, **values: Hashable) -> str:
-    """Render the template of a file, given by its path below the templates' folder without `.j2`.
+    """Render the template for the file at `path` on a host, such as "/etc/profile.d/proxy.sh".
 
-    The template's variables are the keyword arguments and the fields of `shared_values`. That named tuple is meant for
-    values that several templates need. Results are cached, so pass tuples instead of lists and dicts. Raises Unquotable
-    if a value does not fit the file's format.
+    The template's variables are the keyword arguments. Values that several templates need can also be passed together
+    as the fields of `shared_values`. Results are cached, so pass tuples instead of lists and dicts. Raises Unquotable
+    if a value cannot be written in the file's format.
     """
     fields = shared_values._asdict() if shared_values else {}
     return _load_template(path.removeprefix("/")).render(**fields, **values)

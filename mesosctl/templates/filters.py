@@ -1,7 +1,7 @@
-"""The Jinja filters with which templates quote values, one for each file format.
+"""The Jinja filters that quote values in templates. There is one filter for each file format, named after that format.
 
-Each filter is named after its format. It returns the value as `Quoted`, which a template may print as it is, or raises
-Unquotable if the format cannot contain the value. No filter accepts line breaks or other control characters.
+A filter returns the value as `Quoted`, the only kind of string that a template may print. It raises Unquotable if the
+format cannot contain the value. No filter accepts line breaks or other control characters.
 
 Sources: POSIX.1-2017 (Shell Command Language 2.2), systemd.syntax(7) and systemd.exec(5), XML 1.0,
 java.util.Properties, apt.conf(5), git-config(1).
@@ -24,7 +24,7 @@ class Quoted(str):
 
 
 class Unquotable(MesosctlError):
-    """A file's format cannot contain this value."""
+    """The error that a value cannot be written in a file's format."""
 
     def __init__(self, value: str, why: str) -> None:
         # The value may be a secret, so the message only describes it.

@@ -41,7 +41,7 @@ class Completed:
 
 
 class Dialogue(Protocol):
-    """The standard streams of a running remote script. `pipe.Pipe` implements and documents the methods."""
+    """The standard streams of a running remote script. `pipe.Pipe` implements this protocol, and has the details."""
 
     @property
     def errors(self) -> str: ...
@@ -64,11 +64,11 @@ class Connection(Protocol):
         """Run a sh program as root, through sudo if necessary, and return its result.
 
         The whole text is passed to `sh -s` on standard input. `on_line` gets each line of standard output as it
-        arrives, without the newline. Raises TransportError, for example after `timeout` seconds, or with the causes
-        connection-lost, sudo-password, sudo-refused or interrupted.
+        arrives, without the newline. Raises TransportError if the program takes more than `timeout` seconds, the
+        connection is lost, sudo fails, or the transport is interrupted.
 
-        Programs that end with `; exit` share one login session, which is much cheaper than a new one for each. Such
-        programs must not read their standard input, and their standard error may be incomplete.
+        A program opts in to a shared login session by ending with `; exit`. Sharing is much cheaper than logging in for
+        each program. Such a program must not read its standard input, and its standard error may be incomplete.
         """
 
     def log_out(self) -> None:
@@ -81,10 +81,14 @@ class Connection(Protocol):
         """
 
     def download(self, script: str) -> Generator[bytes, None, Completed]:
-        """Run a sh script as root, and yield its standard output in constant memory. There is no time limit."""
+        """Run a sh script as root, and yield its standard output in chunks, without buffering it. There is no time
+        limit.
+        """
 
     def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
-        """Run a sh script as root, and feed it `chunks` for as long as it reads its input. There is no time limit."""
+        """Run a sh script as root, and send `chunks` to its standard input until it stops reading. There is no time
+        limit.
+        """
 
     def pipe(self, script: str) -> Dialogue:
         """Start a sh script as root, and return its streams.
@@ -127,4 +131,4 @@ class NoTunnel(TransportError):
     """An SSH tunnel through a host cannot be opened: the host is down, refuses the login, or forbids forwarding."""
 
     is_bastions = False
-    """Whether it was the host's bastion that failed, and not the host itself."""
+    """Whether the failure happened on the host's bastion (jump host), and not on the host itself."""

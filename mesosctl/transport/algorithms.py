@@ -1,7 +1,8 @@
 """Adjusts how Paramiko negotiates algorithms with an SSH server.
 
-It makes hardened servers and host certificates work. If client and server have no algorithm of some kind in common, the
-error lists what each side offers, so that the user can be told what to add to sshd_config.
+The adjustments let mesosctl connect to hardened servers, and ask for host certificates. They also improve the error
+when client and server share no cipher, for example. The error then lists what each side offers, so that the user can be
+told what to add to sshd_config.
 """
 
 from __future__ import annotations
@@ -23,14 +24,14 @@ CERTIFICATE_SUFFIX = "-cert-v01@openssh.com"
 
 @frozen()
 class Mismatch:
-    """A kind of algorithm, such as ciphers, for which client and server have nothing in common."""
+    """A kind of algorithm, such as ciphers, where the client's and the server's lists do not overlap."""
 
     keyword: str
     """The directive of sshd_config that lists the algorithms of this kind."""
     server: tuple[str, ...]
     client: tuple[str, ...]
     advised: str
-    """The client's algorithm that a hardened server can enable with the smallest loss of security."""
+    """The algorithm to recommend for the server. Of the client's algorithms, it weakens a hardened server the least."""
 
 
 class NoCommonAlgorithm(IncompatiblePeer):
@@ -59,7 +60,9 @@ class NegotiatingTransport(Transport):
 
     @property
     def preferred_keys(self) -> tuple[str, ...]:
-        """The host key algorithms. Those for certificates come first if `certificates_first` is set, and else last."""
+        """The host key algorithms in order of preference. Certificates come first or last, as `certificates_first`
+        says.
+        """
         names = super().preferred_keys
         return tuple(sorted(names, key=lambda name: name.endswith(CERTIFICATE_SUFFIX) != self.certificates_first))
 
@@ -72,13 +75,13 @@ class NegotiatingTransport(Transport):
             raise
 
     def _find_mismatches(self, offer: Message) -> list[Mismatch]:
-        """Return every kind of algorithm in which the server's offer has nothing in common with ours.
+        """Return a `Mismatch` for each kind of algorithm where the server offers nothing that we support.
 
         `offer` is the server's SSH_MSG_KEXINIT (RFC 4253, 7.1). Paramiko's own check stops at the first mismatch.
         """
         # Skip the random cookie.
         offer.get_bytes(16)
-        # Each direction has a list of ciphers. The one for server to client is skipped.
+        # The message has a list of ciphers for each direction. The list for server to client is skipped.
         exchanges, host_keys, ciphers, _, macs = (offer.get_list() for _ in range(5))
         # These pseudo-algorithms only announce protocol extensions.
         exchanges = [name for name in exchanges if not name.startswith(("ext-info-", "kex-strict-"))]

@@ -34,7 +34,7 @@ class SshEndpoint:
     """An SSH server, and how to log in to it."""
 
     host: str
-    """The name of the cluster's host that the connection finally leads to. Messages use it."""
+    """The name of the cluster's host at the end of the route, even if this server is a bastion. Errors mention it."""
     name: str
     """The name of this server: the host's name, or a bastion as the inventory spells it."""
     address: str
@@ -43,9 +43,7 @@ class SshEndpoint:
     identities: tuple[SshIdentity, ...]
     password: Secret | None
     host_keys: tuple[str, ...]
-    """The server's public keys as `type base64`, if the inventory pins them or `mesosctl hosts trust` has stored
-    them.
-    """
+    """The server's public keys as `type base64`, from the inventory or from `mesosctl hosts trust`. May be empty."""
     timeout: float
     """The time limit in seconds for the TCP connection, and for each silence during the login."""
     jump: SshEndpoint | None = None
@@ -93,8 +91,8 @@ class Endpoints:
     ) -> SshEndpoint | None:
         """Resolve a comma-separated list of bastions, and return the last one, or None if the list is empty.
 
-        The `jump` of each bastion is the one before it. `visited` has the addresses of the bastions that come later on
-        the way to the host, so that none is used twice.
+        Each bastion's `jump` is the bastion before it in the list. `visited` has the addresses of the bastions that are
+        already on the route to the host, so that no bastion is used twice.
         """
         names = [name for part in (jump or "").split(",") if (name := part.strip()) and name.lower() != "none"]
         visited |= {_parse_bastion_address(name) for name in names}
@@ -108,8 +106,8 @@ class Endpoints:
     ) -> SshEndpoint:
         """Return the endpoint of the bastion `name`, written as `[user@]host[:port]`, on the way to `host`.
 
-        A bastion that is itself in the inventory uses its own settings. Any other bastion uses the host's user and key,
-        but never the host's password. `previous` is the bastion through which this one is reached, if any.
+        A bastion that is itself in the inventory uses its own settings. Any other bastion uses the user and key of
+        `host`, but never its password. `previous` is the bastion before this one on the route, if any.
         """
         user, _, location = name.removeprefix("ssh://").rpartition("@")
         address, port = _split_port(location)
@@ -117,7 +115,8 @@ class Endpoints:
         hosts_by_location = _index_hosts_by_location(self._cluster)
         inventory_host = hosts_by_location.get(address) or hosts_by_location.get((address, port or 22))
         if inventory_host:
-            # `ssh.address` may include a port, which the host's ordinary SSH port in `name` must not override.
+            # The bastion's `ssh.address` may include a port, as in `gateway:2201`. If `name` merely repeats the
+            # bastion's ordinary `ssh.port`, ignore that port, so that it does not override 2201.
             if inventory_host.ssh.address and port == inventory_host.ssh.port:
                 port = None
             address, base_ssh = get_ssh_destination(inventory_host)
@@ -127,8 +126,8 @@ class Endpoints:
 
         configured = self._look_up_settings(address, ssh, host.name)
         if previous is None and base_ssh.jump is None and configured.proxy_jump:
-            # The first bastion of a chain may have bastions of its own. Skip those that are in the chain already: a
-            # ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
+            # ssh_config may put further bastions before the first bastion of a chain. Skip any that are already on the
+            # route: a ProxyJump under `Host *` also applies to the bastions themselves, and would make a loop.
             unvisited_hops = [
                 hop for hop in configured.proxy_jump.split(",") if _parse_bastion_address(hop.strip()) not in visited
             ]
@@ -159,8 +158,8 @@ class Endpoints:
     ) -> SshEndpoint:
         """Combine the inventory's settings `ssh` with the OpenSSH settings `configured` into an endpoint.
 
-        The inventory wins wherever it differs from its default. `direct` is true if the inventory sets `ssh.jump` at
-        all, even to "none". In that case, and whenever there is a `jump`, a ProxyCommand is ignored.
+        The inventory wins wherever it differs from its default. A ProxyCommand is ignored if there is a bastion
+        (`jump`), or if the inventory sets `ssh.jump` at all, even to "none".
         """
         default = Ssh()
         keys = (ssh.key.expanduser(),) if ssh.key else configured.identity_files
@@ -193,8 +192,9 @@ class Endpoints:
             return Settings(hostname=address)
 
         port = None if ssh.port == default.port else ssh.port
-        # If the inventory sets no user, let the configuration choose one. If the configuration chooses none either, but
-        # has `Match user` blocks (`by_user`), it must be evaluated again with our default user.
+        # If the inventory sets no user, let the configuration choose the user. If the configuration sets no user
+        # either, our default user applies. Any `Match user` blocks (`by_user`) must then be evaluated again with that
+        # user.
         if ssh.user == default.user:
             configured = configuration.find_settings(address, port=port, host=host_name)
             if configured.user or not configuration.by_user:
@@ -204,7 +204,7 @@ class Endpoints:
     def _load_configuration(self, path: Path | None) -> SshConfiguration | None:
         """Return the parsed OpenSSH configuration at `path`, from the cache if it has been read before.
 
-        A `path` of None means ~/.ssh/config. If that file does not exist, the result is None.
+        A `path` of None means ~/.ssh/config. If ~/.ssh/config does not exist, the result is None.
         """
         file = (path or Path("~/.ssh/config")).expanduser()
         with self._lock:
@@ -215,7 +215,7 @@ class Endpoints:
 
 
 def get_ssh_destination(host: Host) -> tuple[str, Ssh]:
-    """Return the name or address that one would pass to `ssh` for this host, and the host's SSH settings."""
+    """Return the name or address that a user would pass to `ssh` for this host, and the host's SSH settings."""
     # `host.entry` is the name or address by which the inventory lists the host.
     address, port = _split_port(host.ssh.address or host.entry)
     return address, replace(host.ssh, port=port) if port else host.ssh
@@ -235,7 +235,9 @@ def _index_hosts_by_name(cluster: DeclaredCluster) -> dict[str, Host]:
 
 @once_per_cluster
 def _index_hosts_by_location(cluster: DeclaredCluster) -> dict[str | tuple[str, int], Host]:
-    """Return the hosts by name, and by pairs of address and SSH port. If several hosts share a key, the first wins."""
+    """Return the hosts by name, and also by (address, SSH port). If several hosts have the same location, the first
+    wins.
+    """
     hosts_by_location: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
         hosts_by_location.setdefault(host.name, host)

@@ -1,8 +1,4 @@
-"""A subclass of Fabric's `Connection`, with which `ssh.py` opens its SSH connections.
-
-It adds a time limit for reaching a host through a bastion (Fabric's "gateway"), and avoids the cost of Invoke's
-attribute handling, which mesosctl does not need.
-"""
+"""A subclass of Fabric's `Connection`. `ssh.py` uses it to open SSH connections."""
 
 from __future__ import annotations
 
@@ -17,10 +13,13 @@ FabricConfig = fabric.Config
 
 
 class FabricConnection(fabric.Connection):  # type: ignore[misc]
-    """A Fabric connection that has a time limit behind a bastion, and sets its attributes directly.
+    """A Fabric connection with two changes: a time limit for bastions, and faster attribute assignment.
 
-    Fabric builds on the library Invoke, whose `__setattr__` is slow: it calls `dir` on every assignment to see whether
-    the name is a configuration key.
+    `gateway_timeout` limits how many seconds a bastion (Fabric's "gateway") may take to reach the host.
+
+    Fabric builds on the library Invoke, whose `__setattr__` is slow. It calls `dir` on every assignment to see whether
+    the name is a configuration key. mesosctl does not need that feature, so this class restores the plain
+    `__setattr__`.
     """
 
     __setattr__ = object.__setattr__
@@ -30,10 +29,10 @@ class FabricConnection(fabric.Connection):  # type: ignore[misc]
         self._gateway_timeout = gateway_timeout
 
     def open_gateway(self) -> Channel:
-        """Open a channel through the bastion to the host. Raises ChannelException if it takes too long.
+        """Open a channel through the bastion to the host. Raises ChannelException if that takes too long.
 
-        The limit is needed because a bastion stays silent while it waits for a host that is switched off, which may
-        take minutes.
+        The limit is needed if the host is switched off. The bastion may then keep trying for minutes without reporting
+        anything.
         """
         self.gateway.open()
         bastion = self.gateway.transport

@@ -20,7 +20,7 @@ def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes]
     """Return why the certificate `blob` is not valid for the server `name`, or "" if it is valid.
 
     The reason completes the sentence "its certificate …". `authorities` are the public keys of the trusted CAs, and
-    `revoked` are revoked keys. Like `blob`, they are in SSH's binary format.
+    `revoked` are revoked keys. These keys and `blob` are all in SSH's binary format.
     """
     try:
         # The library expects the text form `type base64`. The type is the blob's first field.

@@ -1,9 +1,11 @@
 """Fetches the SSH host keys of a cluster's hosts, and stores trusted keys in the cluster's own known_hosts file.
 
-A scan asks each host for its key without logging in, and returns a `HostKeyScan` (a "finding") for each server, that
-is, for each host and each bastion. To reach a host behind a bastion, the scan must log in to the bastion. If the
-bastion's key is unknown, the scan logs in with SSH keys only, never with a password. It then reports that bastion as
-unknown like any other server, so the user can confirm all keys at once. A bastion whose key has changed is refused.
+A scan asks each host and each bastion (jump host) for its key, without logging in to the hosts. The result for one
+server is a `HostKeyScan`, also called a *finding*.
+
+To reach a host behind a bastion, the scan must log in to the bastion. If the bastion's key is unknown, the scan logs in
+with SSH keys only, never with a password. The bastion is then reported as unknown like any other server, so the user
+can confirm all keys at once. The scan does not log in to a bastion whose key has changed.
 """
 
 from __future__ import annotations
@@ -39,14 +41,14 @@ class State(StrEnum):
 
 @frozen(kw_only=True)
 class HostKeyScan:
-    """A server's stored host keys, and the one that it presented."""
+    """The result of a scan for one server: its stored host keys, and the key that it presented."""
 
     host: str
     """The name of the host, or a bastion as the inventory spells it."""
     address: str
     port: int
     names: tuple[tuple[str, int], ...]
-    """The pairs of name and port under which the server's key is looked up in known_hosts."""
+    """The (name, port) pairs that identify the server in known_hosts."""
     state: State
     key: HostKey | None = None
     """The key that the host presented."""
@@ -98,7 +100,7 @@ def list_stored_keys(cluster: DeclaredCluster, hosts: Sequence[Host]) -> list[Ho
 
 
 class _Scanner:
-    """Collects the keys that servers present in `found`, by address and port. Several threads use it at once."""
+    """Scans hosts, and collects the findings in `found`, by address and port. Several threads use it at once."""
 
     def __init__(self, cluster: DeclaredCluster) -> None:
         self.transport = SshTransport(cluster)
@@ -147,8 +149,8 @@ def _make_finding(
     endpoint: SshEndpoint, host: Host, state: State, stored: StoredKeys, key: HostKey | None = None
 ) -> HostKeyScan:
     names = [(endpoint.address, endpoint.port)]
-    # Also use the address by which the inventory lists the host (`entry`), because ssh_config may have translated that
-    # address into another one.
+    # ssh_config may have translated the host's address with `HostName`. So also add the original address from the
+    # inventory (`entry`).
     if not endpoint.bastion:
         names.append((host.entry, host.ssh.port))
     return HostKeyScan(
@@ -163,7 +165,9 @@ def _make_finding(
 
 
 def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> list[Host]:
-    """Return the hosts for which this machine has a stored key or a CA. No host is contacted."""
+    """Return the hosts whose identity can be verified, because a key or a CA is stored for them. No host is
+    contacted.
+    """
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
     verifiable_hosts = []
     for host in hosts:
@@ -174,10 +178,10 @@ def select_verifiable_hosts(cluster: DeclaredCluster, hosts: Iterable[Host]) -> 
 
 
 def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
-    """Store the keys that servers presented in the cluster's known_hosts file, replacing their older keys.
+    """Store the keys that servers presented in the cluster's known_hosts file, replacing those servers' older keys.
 
-    The lines of other servers stay. The file is replaced atomically, under a lock. Raises MesosctlError if it cannot be
-    written.
+    The lines of other servers are kept. The file is replaced atomically, under a lock. Raises MesosctlError if the file
+    cannot be written.
     """
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
@@ -214,7 +218,7 @@ def select_unstored(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -
 
 
 def _is_already_stored(known: KnownHosts, finding: HostKeyScan) -> bool:
-    """Return whether the server's key is known, and the file has it under all of the server's names."""
+    """Whether the presented key is trusted, and the file `known` lists it under all of the server's names."""
     key = finding.key.text if finding.key else ""
     return finding.state is State.KNOWN and all(key in known.lookup([name], port) for name, port in finding.names)
 
@@ -222,7 +226,8 @@ def _is_already_stored(known: KnownHosts, finding: HostKeyScan) -> bool:
 def _remove_names_from_line(line: str, removed_names: Container[str]) -> str:
     """Return a known_hosts line without the `removed_names`, or "" if no name is left.
 
-    Hashed names, which begin with `|1|`, are removed too.
+    A hashed name (`|1|…`) cannot be compared as text. It is always removed, because the caller only passes lines that
+    match the server.
     """
     names, _, key = line.partition(" ")
     remaining_names = [

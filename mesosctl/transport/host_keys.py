@@ -1,9 +1,11 @@
 """Looks up the stored SSH host keys of hosts and bastions, and checks the key that a server presents against them.
 
-There are three sources of keys, and the first one that knows the server decides. First come the cluster's own keys,
-which are pinned in the inventory or stored by `mesosctl hosts trust`. Then come the user's known_hosts files, and then
-the system's. A key that any source marks as `@revoked` is refused. A server without a stored key may instead present a
-certificate that a `@cert-authority` has signed.
+Keys come from three sources, and only the first source with a key for the server is used. First come the cluster's own
+keys, which are pinned in the inventory or stored by `mesosctl hosts trust`. Then come the user's known_hosts files, and
+then the system's.
+
+A key that any source marks as `@revoked` is refused. A server without a stored key may instead present a certificate
+that a `@cert-authority` has signed.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ class HostKey:
         return self.source.rpartition(" line ")[0]
 
     certificate: bytes = b""
-    """The certificate in which the server presented the key, if it used one."""
+    """The certificate that contained the key, if the server presented a certificate."""
 
     @property
     def fingerprint(self) -> str:
@@ -103,8 +105,8 @@ class TrustedKeys:
         location = (endpoint.address, endpoint.port)
         keys, revoked = _find_keys(self._cluster_known_hosts, *location)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
-        # The inventory loader also puts the keys that `hosts trust` has stored into `host_keys`. For those, use the
-        # entry from the file, so that messages point to the file and not to the inventory.
+        # `endpoint.host_keys` has the keys from the inventory, but also the keys from the cluster's known_hosts file.
+        # If a key is in that file, use the file's entry, so that messages point to the file and not to the inventory.
         file_keys_by_blob = {key.blob: key for key in keys}
         keys = [file_keys_by_blob.get(key.blob, key) for key in pinned] or keys
 
@@ -126,7 +128,8 @@ class TrustedKeys:
             for known_hosts in readable_files
             for key in _parse_entries(known_hosts, known_hosts.authorities(preferred_name, preferred_port))
         ]
-        # A CA's key may be revoked under a name without the port, so consider every revoked key in the files.
+        # The line that revokes a CA's key may have the server's name without its port, so the lookup above can miss
+        # that line. Therefore consider every revoked key in the files.
         if authorities:
             for known_hosts in readable_files:
                 revoked += [key for text in known_hosts.revoked if (key := parse_key(text, str(known_hosts.path)))]
@@ -134,7 +137,7 @@ class TrustedKeys:
 
 
 def _read_known_hosts(path: Path) -> KnownHosts | None:
-    """Parse a known_hosts file. Return None if it cannot be read, in which case it verifies no key."""
+    """Parse a known_hosts file. Return None if the file cannot be read, which is treated like an empty file."""
     try:
         return KnownHosts(path)
     except OSError:
@@ -197,7 +200,7 @@ def verify_host_key(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> 
 
 
 def _explain_missing_certification(endpoint: SshEndpoint, stored: StoredKeys, key: HostKey) -> str:
-    """Return why no trusted CA certifies the server's key, or "" if one does."""
+    """Return why the server's key lacks a valid certificate from a trusted CA, or "" if it has such a certificate."""
     from mesosctl.transport.host_certificates import find_certificate_flaw
 
     if not key.certificate:

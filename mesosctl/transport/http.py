@@ -1,9 +1,10 @@
-"""The HTTP client with which mesosctl talks to a cluster's own programs, such as Marathon and the Mesos master.
+"""The HTTP client that mesosctl uses for a cluster's own programs, such as Marathon and the Mesos master.
 
-`HttpServer` represents one such server, and keeps one connection to it open. It uses `http.client` over a socket that
-the caller may provide, as `mesosctl.transport.route` does to tunnel through SSH. Proxy environment variables are
-ignored, because a cluster's hosts are not reached through a proxy. Certificates and their host names are always
-verified.
+An `HttpServer` is a handle for one such remote server, and keeps one connection to it open. It is built on
+`http.client`. The caller may supply a function that opens the socket, for example to tunnel through SSH.
+
+Proxy environment variables are ignored, because a cluster's hosts are not reached through a proxy. Certificates and
+their host names are always verified.
 """
 
 from __future__ import annotations
@@ -86,12 +87,13 @@ class HttpServer:
     ) -> None:
         """Validate the URL and set up TLS. No connection is opened yet.
 
-        - `ca_file` is a PEM file with the only CAs to trust. Without it, the PEM text `authorities` is used, or else
-          the system's CAs.
+        - `ca_file` is a PEM file with the only CAs to trust. Without that file, the PEM text `authorities` is used. If
+          that is empty too, the system's CAs are used.
         - `dial` opens the socket. By default it connects directly.
-        - `advice` maps the cause of a TransportError to a fix that replaces the default one.
-        - `renew` is called once if the server's certificate is not trusted. It may return a client for the same server
-          with newer CAs and credentials, which this client then takes over.
+        - `advice` replaces the default advice in errors. It maps a TransportError's `cause` to the text for its `fix`.
+        - `renew` is called once if the server's certificate is not trusted, as happens after the cluster's CA has been
+          replaced. It may return a client for the same server with newer CAs and credentials. This client then uses
+          those.
 
         Raises UsageError for an invalid URL, and MesosctlError if the CAs cannot be read.
         """
@@ -147,8 +149,8 @@ class HttpServer:
     ) -> HttpAnswer:
         """Send a request and return the whole response. `body` is sent as JSON, and values of `query` may be lists.
 
-        A GET reuses the open connection, and is sent again on a new one if the server has closed it. Other methods
-        always use a new connection, and are never repeated.
+        A GET reuses the open connection. If the server has closed that connection, the GET is sent again on a new
+        connection. Other methods always use a new connection, and are never repeated.
 
         Raises whatever `dial` raises, and TransportError with the cause unresolvable, unreachable, refused, timeout,
         certificate or connection-lost.
@@ -236,7 +238,7 @@ class HttpServer:
         return HttpAnswer(answer.status, {name.lower(): value for name, value in answer.getheaders()}, body)
 
     def _connect(self) -> socket.socket:
-        """Open a socket to the server. If its certificate is not trusted, try once more with what `renew` returns."""
+        """Open a socket to the server. If its certificate is not trusted, try once more with newer CAs from `renew`."""
         try:
             return self._open_socket()
         # Retrying is safe, because nothing has been sent yet.
@@ -267,7 +269,10 @@ class HttpServer:
         return secured
 
     def _make_transport_error(self, error: Exception) -> TransportError:
-        """Return the TransportError for an exception, with the caller's `advice` unless the certificate has expired."""
+        """Return the TransportError for an exception, with the caller's `advice` as its fix.
+
+        An expired certificate keeps its own fix, which is more specific than any advice for the cause `certificate`.
+        """
         failure = self._explain_error(error)
         fix = failure.fix if _has_expired(error) else self._advice.get(failure.cause, failure.fix)
         return TransportError(failure.cause, failure.what, host=self.name, fix=fix)
@@ -335,17 +340,17 @@ def _load_tls_context(ca_file: Path | None, authorities: str) -> ssl.SSLContext:
 
 
 def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities: bool) -> Iterator[Expiry]:
-    """Yield the expiry time of a server's verified certificate.
+    """Yield when a server's verified certificate expires, so that the command can warn if that is soon.
 
-    `has_own_authorities` is true if the caller supplied the CAs, rather than using the system's. Then the expiry time
-    of the CA that signed the certificate is yielded too.
+    `has_own_authorities` is true if the caller supplied the CAs, rather than using the system's. In that case, the
+    expiry time of the CA that signed the certificate is yielded too.
     """
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
     if not has_own_authorities:
-        # A certificate of the kind HOST causes a warning from `NOTICE` (90 days) before its expiry. A proxy with a
-        # short-lived ACME certificate would therefore get the warning from the certificate's first day. So such a
-        # certificate counts as one of the cluster's load balancer (INGRESS), for which the warning comes later.
+        # The kind of an `Expiry` decides when the warning begins. For HOST, it begins 90 days (`NOTICE`) before the
+        # expiry. A proxy's ACME certificate may be valid for no longer than that, and would cause a warning from its
+        # first day. So a short-lived certificate gets the kind INGRESS, whose warning begins later.
         is_short_lived = until - since <= NOTICE.total_seconds()
         yield Expiry(INGRESS if is_short_lived else HOST, until)
         return

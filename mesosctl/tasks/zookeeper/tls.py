@@ -1,4 +1,4 @@
-"""Sets up TLS for ZooKeeper in a secured cluster, and plans how a running ensemble switches to it or back.
+"""Sets up TLS for ZooKeeper, and plans how a running ensemble turns TLS on or off without downtime.
 
 The switch goes through the phases of `TlsPhase`, with a rolling restart for each:
 
@@ -8,8 +8,9 @@ The switch goes through the phases of `TlsPhase`, with a rolling restart for eac
 - REQUIRED: they accept only TLS connections from each other.
 
 Servers can talk to each other only if they are at most one phase apart (see "Upgrading existing non-TLS cluster with no
-downtime" in the Administrator's Guide). The current phase is read from the servers' zoo.cfg, so an interrupted switch
-can be continued from any machine.
+downtime" in ZooKeeper's Administrator's Guide). The *goal* is REQUIRED if the inventory asks for TLS, and otherwise
+OFF. The current phase is read from the servers' zoo.cfg, which is part of the `facts` that the hosts report. So any
+operator can continue an interrupted switch.
 
 The client port accepts plain connections in every phase, because libmesos finds the leading master in ZooKeeper and
 cannot use TLS for that.
@@ -69,11 +70,12 @@ def build_settings(cluster: Cluster) -> dict[str, str]:
 
 
 def build_files(cluster: Cluster, host: Host) -> list[Resource]:
-    """Return the keystore with a server's key and certificate, and the truststore with the CAs that it trusts."""
+    """Return the keystore with a server's key and certificate, and the truststore with the trusted CAs."""
     if get_phase(cluster) is TlsPhase.OFF:
         return []
-    # The vault holds the keys and certificates of the cluster's hosts. If it has none for this server, the server is
-    # about to leave, or TLS is about to be turned off. The server keeps its current files until then.
+    # The vault holds the keys and certificates of the cluster's hosts. It has nothing for a server that is about to
+    # leave the ensemble, or if TLS is about to be turned off. The server then keeps its current files for the time
+    # being.
     if not cluster.vault or host.name not in cluster.vault.hosts:
         return []
 
@@ -94,7 +96,10 @@ def remove_files(facts: Facts) -> list[Resource]:
 
 
 def build_client_variables(cluster: Cluster) -> dict[str, str]:
-    """Return the environment variable that makes mesosctl's own Mesos programs use TLS, once the servers accept it."""
+    """Return the environment variable that makes mesosctl's own Mesos programs connect to ZooKeeper with TLS.
+
+    The result is empty until the servers accept TLS.
+    """
     return {CLIENT_VARIABLE: "true"} if is_declared(cluster) and get_phase(cluster) is not TlsPhase.OFF else {}
 
 
@@ -105,9 +110,9 @@ def is_declared(cluster: Cluster) -> bool:
 
 
 def find_operator_settings(cluster: Cluster) -> list[str]:
-    """Return the TLS settings in `zookeeper.settings` that conflict with mesosctl's.
+    """Return the names of the TLS settings in `zookeeper.settings` that conflict with mesosctl's own settings.
 
-    If there are any, the operator manages TLS, and mesosctl does not set it up.
+    Any such setting means that the operator manages TLS by hand, so mesosctl does not set TLS up.
     """
     conflicting_names = []
     for name, value in cluster.zookeeper.settings.items():
@@ -132,20 +137,22 @@ def find_too_old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
 
 
 def get_phase(cluster: Cluster) -> TlsPhase:
-    """Return the phase to configure the servers for: the one set by `with_phase`, or else the inventory's goal."""
+    """Return the phase that the servers are to be configured for. This is the goal, unless `with_phase` has set
+    another.
+    """
     phase = cluster.zookeeper.tls_phase
     return _get_goal_phase(cluster) if phase is None else phase
 
 
 def with_phase(cluster: Cluster, phase: TlsPhase) -> Cluster:
-    """Return the cluster with its servers to be configured for `phase`."""
+    """Return a copy of the cluster for which `get_phase` returns `phase`."""
     if phase is get_phase(cluster):
         return cluster
     return replace(cluster, zookeeper=replace(cluster.zookeeper, tls_phase=phase))
 
 
 def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
-    """Return the cluster with the phase that its servers are in now.
+    """Return a copy of the cluster that is set to the servers' current phase instead of the goal.
 
     If a server is too old for TLS, `zookeeper.tls` is also turned off in the result.
     """
@@ -157,7 +164,8 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         for name, host_facts in facts.items()
         if host_facts.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
     ]
-    # The servers that are up and serving decide. If there are none, those whose zoo.cfg mesosctl wrote (`ours`) decide.
+    # Read the phase from the servers that are serving. If none is serving, read it from the servers whose zoo.cfg
+    # mesosctl has written (`ours`).
     deciding = [server for server in servers if server.serves] or [server for server in servers if server.ours]
     if not deciding:
         return cluster
@@ -167,9 +175,9 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
 
 def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
-    """Return the phases to go through, with a restart of all servers in each, to reach the inventory's goal.
+    """Return the phases that lead from the current phase to the goal. Each needs a restart of all servers.
 
-    `cluster` must have the servers' current phase, as `keep_current_phase` returns it.
+    `cluster` must be set to the servers' current phase, as `keep_current_phase` does.
     """
     current, goal = get_phase(cluster), _get_goal_phase(cluster)
     if current is goal:

@@ -1,6 +1,6 @@
 """Works out which ZooKeeper version a host will get, and knows which versions have defects that matter to mesosctl.
 
-The safety checks and the TLS setup use it. A version is a string such as "3.8.4", or "" if it is unknown.
+A version is a string such as "3.8.4", or "" if it is unknown.
 """
 
 from __future__ import annotations
@@ -15,9 +15,10 @@ NEWER_THAN_3_4_SINCE = {"debian": 12, "ubuntu": 23}
 
 
 def predict_version(cluster: Cluster, facts: Facts) -> str:
-    """Return the version that the inventory installs on a host, or "" if that is unknown.
+    """Return the ZooKeeper version that mesosctl would install on a host, or "" if that is unknown.
 
-    It is known only from the name of a declared tarball, or if the operating system is so old that it has 3.4.
+    The version is known in two cases: the inventory declares a tarball with the version in its file name, or the
+    operating system is so old that its package has 3.4.
     """
     if cluster.zookeeper.tarball:
         return get_tarball_version(cluster)
@@ -40,7 +41,9 @@ def needs_no_snapshot(version: str) -> bool:
 
 
 def stalls_with_new_members(version: str) -> bool:
-    """Whether this release has ZOOKEEPER-3829: after a rolling change of members, the leader may commit nothing."""
+    """Whether this release has the bug ZOOKEEPER-3829: after a rolling change of members, the leader may commit
+    nothing.
+    """
     release = parse_version(version)
     return (3, 5) <= release < (3, 5, 9) or (3, 6) <= release < (3, 6, 2)
 
