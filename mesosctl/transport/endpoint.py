@@ -83,7 +83,7 @@ class Endpoints:
             name=host.name,
             host_keys=host.host_keys,
             jump=self._resolve_bastion_chain(host, host.ssh.jump or configured.proxy_jump),
-            direct=host.ssh.jump is not None,
+            inventory_sets_jump=host.ssh.jump is not None,
         )
 
     def _resolve_bastion_chain(
@@ -140,7 +140,7 @@ class Endpoints:
             name=name,
             host_keys=inventory_host.host_keys if inventory_host else (),
             jump=previous,
-            direct=base_ssh.jump is not None,
+            inventory_sets_jump=base_ssh.jump is not None,
             bastion=True,
         )
 
@@ -153,7 +153,7 @@ class Endpoints:
         name: str,
         host_keys: tuple[str, ...],
         jump: SshEndpoint | None,
-        direct: bool,
+        inventory_sets_jump: bool,
         bastion: bool = False,
     ) -> SshEndpoint:
         """Combine the inventory's settings `ssh` with the OpenSSH settings `configured` into an endpoint.
@@ -177,7 +177,7 @@ class Endpoints:
             timeout=ssh.connect_timeout,
             jump=jump,
             bastion=bastion,
-            proxy_command=None if jump or direct else configured.proxy_command,
+            proxy_command=None if jump or inventory_sets_jump else configured.proxy_command,
             certificates=configured.certificate_files,
             agent=configured.identity_agent,
             host_key_alias=configured.host_key_alias,

@@ -211,10 +211,10 @@ class HttpServer:
     def abort(self) -> None:
         """Shut down the connection of a `stream`, even while another thread is reading from it."""
         connection = self._connection
-        if connection and (opened := connection.sock):
+        if connection and (open_socket := connection.sock):
             with suppress(OSError):
                 # Bypass SSLSocket.shutdown, which would discard the TLS state that the reading thread is using.
-                socket.socket.shutdown(opened, socket.SHUT_RDWR)
+                socket.socket.shutdown(open_socket, socket.SHUT_RDWR)
 
     def close(self) -> None:
         if self._connection is not None:

@@ -166,12 +166,12 @@ def keep_current_phase(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     ]
     # Read the phase from the servers that are serving. If none is serving, read it from the servers whose zoo.cfg
     # mesosctl has written (`ours`).
-    deciding = [server for server in servers if server.serves] or [server for server in servers if server.ours]
-    if not deciding:
+    relevant_servers = [server for server in servers if server.serves] or [server for server in servers if server.ours]
+    if not relevant_servers:
         return cluster
 
     # After an interrupted switch the servers differ by one phase, and either of the two phases works with all servers.
-    return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, deciding))))
+    return with_phase(cluster, TlsPhase(median_low(map(read_configured_phase, relevant_servers))))
 
 
 def plan_phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
