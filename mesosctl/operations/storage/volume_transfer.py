@@ -1,17 +1,16 @@
 """Implements `mesosctl volume export` and `volume import`: one persistent volume to a tar file, and back.
 
-The instance that has the volume is kept stopped ("held") while the volume is read or replaced ("filled").
+Marathon calls an app instance with persistent volumes a "resident". While its volume is read or replaced ("filled"),
+the instance is kept stopped ("held").
 
-Words used here:
+Two kinds of volumes need special treatment:
 
-- resident: an instance of a Marathon app that has persistent volumes. Its `site` is its host and its volumes.
-- suspended: an instance that was stopped by scaling its app down. It keeps its volumes.
-- orphan: a volume that Marathon reserved under a former framework id, so that no instance can get it any more.
-- trash: where agents keep the data of deleted and overwritten volumes. Each is an "entry", and `StoredVolume.entry` is
-  its id. That id is "" for a live volume.
-- holdings: the volumes and the trash that each agent reports.
-- `VolumeUsers`: a snapshot of the holdings and of Marathon's residents. Its `obstacle` is the error with which Marathon
-  failed to list the residents, or None.
+- Agents keep deleted and overwritten volumes for a while in their "trash". Such a volume is an "entry" of the trash,
+  and can still be exported. `StoredVolume.entry` is its id in the trash, and is "" for a live volume.
+- An "orphan" is a volume that Marathon reserved under a former framework id. No instance can use an orphan any more,
+  even if Marathon still lists the orphan as the instance's volume.
+
+`VolumeUsers` is a snapshot of Marathon's residents, and of each agent's volumes and trash (its "holdings").
 """
 
 from __future__ import annotations
@@ -60,9 +59,10 @@ class VolumeChoice:
     """The name or container path of the volume, if an instance has several."""
 
     def select_from(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
-        """Return the one of these volumes that is meant, or None if the owner has none among them.
+        """Return the volume that the operator means, or None if none of these volumes belongs to `owner`.
 
-        Raises RefusedError, with a list of the candidates, if the owner has volumes but not exactly one matches.
+        Raises RefusedError, with a list of the candidates, if `owner` has volumes but the choice matches none or
+        several of them.
         """
         owner_volumes = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
         matching = [volume for volume in owner_volumes if not self.name or self._is_name_of(volume)]
@@ -81,7 +81,7 @@ class VolumeChoice:
         )
 
     def require_one_defined(self, definition: Spec) -> None:
-        """Raise RefusedError unless this selects exactly one of the volumes in an app's or pod's definition."""
+        """Raise RefusedError unless this choice matches exactly one volume in an app's or pod's definition."""
         defined = list(_volume_sizes(definition))
         matching = [name for name in defined if not self.name or name in (self.name, volume_name_for(self.name))]
         if len(matching) != 1:
@@ -92,10 +92,10 @@ class VolumeChoice:
             )
 
     def _is_name_of(self, volume: StoredVolume) -> bool:
-        """Return whether `name` refers to this volume.
+        """Return whether `self.name` refers to this volume.
 
-        Agents know a volume with an absolute container path only by the name that Marathon derives from that path, so
-        that name is tried too.
+        The operator may give an absolute container path. Agents know such a volume only by a name that Marathon derives
+        from the path, so the derived name is tried too.
         """
         wanted_names = {self.name, volume_name_for(self.name)}
         return volume.container_path in wanted_names or volume_name(volume) in wanted_names
@@ -121,9 +121,7 @@ class Transferred(Outcome):
     volume: StoredVolume
     file: FileSummary
     disarmed: int = 0
-    """How many device files an import deleted and how many files lost their set-user-ID or set-group-ID bit, in
-    total.
-    """
+    """The number of device files that an import deleted, plus the number of files that lost a set-ID bit."""
     pauses: Sequence[Pause] = ()
     """The instances that an export has stopped."""
 
@@ -190,8 +188,8 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
     def _find_volume(self, volume_users: VolumeUsers) -> StoredVolume:
         """Return the trash entry or the volume that the operator has chosen. Raises RefusedError if there is none.
 
-        A "leftover", which is an orphan that no instance refers to, is chosen only if nothing else matches. A "spare"
-        volume, which is the unused side of an unfinished move to another host, is never chosen.
+        An orphan without an instance (a "leftover") is chosen only if nothing else matches. During an unfinished move
+        to another host, a volume exists twice. The unused copy (the "spare") is never chosen.
         """
         trash = (entry for agent in volume_users.holdings for entry in agent.trash)
         volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
@@ -223,11 +221,11 @@ class ImportPlan(Plan):
     size: int | None = None
     """The size of the new data in bytes, or None if it comes from a pipe."""
     orphan: StoredVolume | None = None
-    """The orphaned volume that the new one replaces. It stays on its agent."""
+    """The orphan that the new volume replaces. The orphan stays on its agent."""
     stranded: Resident | None = None
-    """The instance that still refers to the orphan. A new instance will replace it."""
+    """The instance that still refers to the orphan. A new instance will replace this instance."""
     definition: Spec | None = None
-    """The app's definition, if it gets a new volume."""
+    """The app's definition. Set only if the app gets a new volume."""
     endangered: Sequence[EndangeredEntry] = ()
     """The entries of the trash that may be deleted to make room for the new data."""
 
@@ -270,11 +268,15 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_first_volume(self, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app that has no volume yet.
 
-        Raises MesosctlError if the app may have a volume after all: if an agent or Marathon does not answer, if the app
-        has an instance, or if `--limit` excludes some hosts.
+        Raises MesosctlError if the app may have a volume that was not found. That is possible if:
+
+        - an agent or Marathon does not answer;
+        - the app has an instance;
+        - `--limit` excludes some hosts.
         """
         app = absolute(self.choice.owner)
         require_all_agents_answered(volume_users.holdings)
+        # `obstacle` is set if Marathon failed to list its residents.
         if volume_users.obstacle:
             raise volume_users.obstacle
 
@@ -288,9 +290,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_for_orphan(self, orphan: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import into an app whose volume is an orphan.
 
-        No instance would ever see data that went into the orphan, so the app gets a new instance with new volumes.
-        Raises RefusedError if Marathon cannot list its residents, and so cannot add one, or if the app has not been
-        scaled to 0.
+        No instance would ever see data that was imported into the orphan. So the app gets a new instance with new
+        volumes. Raises RefusedError if Marathon's API for adding that instance is unavailable, or if the app has not
+        been scaled to 0.
         """
         app, stranded = orphan.app, volume_users.find_owner(orphan)
         if volume_users.obstacle:
@@ -313,8 +315,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
     def _plan_existing(self, volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> ImportPlan:
         """Plan an import that overwrites an existing volume."""
         set_aside_path = locate_previous_contents(context.cluster, volume)
-        # An earlier release of mesosctl's own Mesos cannot fill volumes. It shows three signs: Marathon does not list
-        # residents, the agent reports no disk, and the old contents would go to a trash (so this is not Apache Mesos).
+        # An old release of mesosctl's own Mesos cannot fill volumes. Such a release is recognized by three signs
+        # together. Marathon does not list residents, and the agent does not report the volume's disk. And the old
+        # contents would go to a trash, which rules out Apache Mesos.
         if volume_users.obstacle and not volume.disk and not set_aside_path:
             raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=volume_users.obstacle.fix)
 
@@ -341,7 +344,10 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return transferred
 
     def _fill_new(self, plan: ImportPlan, context: ClusterWriter) -> Transferred:
-        """Add a suspended instance to the app, and import into its new volume. The app uses it when it is scaled up."""
+        """Add a stopped instance to the app, and import into that instance's new volume.
+
+        The instance starts when the app is scaled up.
+        """
         app = plan.app
         choice = VolumeChoice(app, volume_name(plan.orphan)) if plan.orphan else self.choice
         context.events.say(f"Creating a volume for {app}")
@@ -368,8 +374,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
                 filled = fill_volume(context, volume, count_bytes(self.source.chunks(), on_progress), size=size)
-        # RefusedError tells the operator that nothing has been done. But the instance has been stopped by now, so raise
-        # an ordinary error.
+        # A RefusedError would tell the operator that nothing has been done. But the instance has been stopped by now,
+        # so raise an ordinary error.
         except RefusedError as error:
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
@@ -377,9 +383,9 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
 
 
 def _describe_fill(plan: ImportPlan, context: ClusterReader) -> Fill:
-    """Return the size and the possible places of the planned import, for `fill_cost.estimate`.
+    """Return the size and the possible hosts of the planned import, for `fill_cost.estimate`.
 
-    The size of data from a pipe is unknown, so it is taken to be the size that is reserved for the volume.
+    The size of data from a pipe is unknown, so the volume's reserved size is used instead.
     """
     if plan.volume:
         return Fill(size=plan.size or _to_bytes(plan.volume.megabytes), volume_id=plan.volume.id)
@@ -420,8 +426,8 @@ def _fetch_resident_definition(app: str, context: ClusterReader) -> Spec:
 def _require_instance_for_volume(volume: StoredVolume, volume_users: VolumeUsers, context: ClusterReader) -> None:
     """Raise RefusedError if no instance would use the data that is imported into this volume.
 
-    No instance would if the cluster's Marathon has created the volume, but none of its instances has the volume any
-    more. The error is also raised if the master or Marathon does not answer, so that the volume might be an orphan.
+    That is the case if the cluster's Marathon created the volume, but no longer assigns it to any instance. The error
+    is also raised if the master or Marathon does not answer, because the volume might then be an orphan.
     """
     if volume_users.orphans is None:
         what = f"cannot tell whether an instance of {volume.app} will get this volume: the servers do not answer"
@@ -437,7 +443,7 @@ def _require_instance_for_volume(volume: StoredVolume, volume_users: VolumeUsers
 
 
 def _fetch_holdings_with_fallback(context: ClusterReader) -> list[Holdings]:
-    """Return the volumes and the trash of each selected agent, even of one that does not answer.
+    """Return the volumes and the trash of each selected agent, even if the agent does not answer.
 
     It must be possible to export data from a host whose agent no longer starts. On such a host, the agent's work
     directory is read over SSH instead.

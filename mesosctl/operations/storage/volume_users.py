@@ -1,9 +1,12 @@
 """Finds the app instance that uses a persistent volume, and keeps it stopped while the volume is read or replaced.
 
-Two sources are combined. Each agent reports its tasks and volumes (`Holdings`). Marathon lists the instances that have
-persistent volumes (`Resident`), each with its *site*: the volumes that it uses. While volumes move to another agent,
-the unused ones are the *spare* site: first the new copy, and after the instance has switched to that, the original. A
-*hold* tells Marathon to keep an instance stopped, and states a reason. A *suspended* instance was stopped by scaling
+Two sources are combined. Each agent reports its tasks and volumes, as `Holdings`. Marathon lists the instances that
+have persistent volumes, and calls each a `Resident`. A resident's `site` has the volumes that it uses.
+
+During a move to another agent, a resident also has a `spare` site with unused volumes. At first the spare site is the
+new copy. Once the instance has switched to the copy, the spare site is the original.
+
+A *hold* tells Marathon to keep an instance stopped, and states a reason. A *suspended* instance was stopped by scaling
 its app down.
 """
 
@@ -24,6 +27,7 @@ from mesosctl.shared.marathon_model.answers.residents import Resident
 WAIT_SECONDS = 300.0
 """How long an instance may take to stop, and to be healthy again."""
 NO_STOP = "or add --no-stop, for a copy that may be inconsistent"
+"""Advice that commands with the option `--no-stop` add to their errors."""
 UNFINISHED_RESTORE = "an unfinished `restore --app`"
 """The reason that `restore --app` gives for its holds.
 
@@ -32,24 +36,27 @@ Those holds never expire, because the volumes may be only half restored.
 
 
 def advise_finishing_restore(app: str) -> str:
-    """Return the advice for an app that is held for `UNFINISHED_RESTORE`."""
+    """Return the advice for an app that is still held by an unfinished `restore --app`."""
     return f"unless that still runs, repeat it with the same file: mesosctl restore FILE --app {app} --replace-volume"
 
 
 @dataclass(frozen=True, slots=True)
 class VolumeUsers:
-    """A snapshot of some agents' volumes and Marathon's instances, which answers who uses which volume."""
+    """A snapshot of some agents' volumes and of Marathon's instances. It tells which instance uses which volume."""
 
     holdings: Sequence[Holdings]
     residents: Sequence[Resident] = ()
     obstacle: MesosctlError | None = None
-    """The error with which Marathon failed to list its instances. If it is set, no instance can be stopped."""
+    """The error that occurred when Marathon was asked for its instances. If it is set, no instance can be stopped."""
     orphans: Collection[str] | None = None
-    """The ids of the *orphans*: volumes that Marathon reserved under a former framework id. None if that is unknown."""
+    """The ids of the *orphans*, or None if they are unknown.
+
+    An orphan is a volume that Marathon reserved under a former framework id. No instance can use it any more.
+    """
 
     @classmethod
     def ask(cls, context: ClusterReader, holdings: Sequence[Holdings]) -> VolumeUsers:
-        """Ask the master and Marathon about these agents' volumes. An error is not raised, but stored in `obstacle`."""
+        """Return a snapshot for these agents, by asking the master and Marathon. An error is stored in `obstacle`."""
         orphans = None
         try:
             with context.apis() as apis:
@@ -60,16 +67,14 @@ class VolumeUsers:
             return cls(holdings, obstacle=error, orphans=orphans)
 
     def find_owner(self, volume: StoredVolume) -> Resident | None:
-        """Return the instance whose site has this volume, even if the volume is an orphan that the instance cannot
-        use.
-        """
+        """Return the instance that Marathon assigns this volume to, even if the volume is an orphan."""
         for resident in self.residents:
             if resident.site and any(own.id == volume.id for own in resident.site.volumes):
                 return resident
         return None
 
     def lacks_volumes(self, resident: Resident) -> bool:
-        """Return whether an instance has volumes, but no agent reports any of them, as when its host is down."""
+        """Return whether an instance has volumes, but no agent reports any of them. Its host may be down."""
         reported = {volume.id for agent in self.holdings for volume in agent.volumes}
         return resident.site is not None and reported.isdisjoint(volume.id for volume in resident.site.volumes)
 
@@ -81,7 +86,7 @@ class VolumeUsers:
         return volume.id in (self.orphans or ())
 
     def without_leftovers(self) -> list[StoredVolume]:
-        """Return the result of `list_valid_volumes`, without the orphans that no instance refers to any more."""
+        """Return the result of `list_valid_volumes`, but leave out the orphans that have no instance."""
         return [
             volume for volume in self.list_valid_volumes() if not self.is_orphaned(volume) or self.find_owner(volume)
         ]
@@ -100,8 +105,8 @@ class VolumeUsers:
         """Return the instance to stop before a volume is read or replaced.
 
         Returns None if the volume has no instance and is unused. Raises RefusedError if another command holds the
-        instance, or if a task that Marathon cannot stop uses the volume. `otherwise` is an alternative for the
-        operator, which is added to the error's advice.
+        instance. It also raises if the volume is used by a task that Marathon cannot stop. `otherwise` is an extra line
+        of advice for these errors, such as `NO_STOP`.
         """
         if resident := self.find_owner(volume):
             if resident.held_for:
@@ -126,7 +131,8 @@ class VolumeUsers:
     def needs_stop(self, volume: StoredVolume) -> bool:
         """Return whether making a consistent copy of the volume would interrupt an app.
 
-        That includes an instance that is between two tasks, because it would be kept from starting.
+        An instance counts even if it has no task at the moment, because the copying would keep its next task from
+        starting. Only an instance that is suspended and has stopped does not count.
         """
         if owner := self.find_owner(volume):
             return not (owner.suspended and owner.stopped)
@@ -135,7 +141,8 @@ class VolumeUsers:
     def is_in_use(self, volume: StoredVolume) -> bool:
         """Return whether a task may be using the volume.
 
-        Some agents report neither a volume's disk nor the tasks that use it. On those, any task of the same app counts.
+        Some agents do not report which tasks use a volume. They can be recognized because they do not report the
+        volume's `disk` either. On such an agent, any task of the volume's app counts.
         """
         if volume.disk:
             return bool(volume.used_by)
@@ -144,11 +151,11 @@ class VolumeUsers:
 
 
 class InstanceNotBack(MesosctlError):
-    """An instance has failed or not become ready after its pause, so no other instance may be stopped."""
+    """An instance has not become ready again after it was stopped. No further instance may be stopped."""
 
 
 class Pauses:
-    """Stops instances temporarily. Each returns to its previous state, even if this process is killed.
+    """Stops instances temporarily. Each instance returns to its previous state, even if this process is killed.
 
     Only one instance is down at a time, even across apps, because different apps may be members of one database.
     """
@@ -162,8 +169,8 @@ class Pauses:
     def keep_stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
         """Keep the instance that has these volumes stopped during the block. Does nothing if `instance` is None.
 
-        This first waits for the instance that was stopped before. If that instance does not become ready,
-        InstanceNotBack is raised, and nothing is stopped.
+        The previously stopped instance must be ready again first. If it does not become ready, InstanceNotBack is
+        raised, and `instance` is not stopped.
         """
         if instance is None:
             yield
@@ -192,8 +199,8 @@ class Pauses:
     def await_return(self, *, done: str = "") -> None:
         """Wait until the stopped instances are ready again.
 
-        Raises InstanceNotBack if one does not become ready. The error's advice includes `done`, which says what has
-        been achieved.
+        Raises InstanceNotBack if an instance does not become ready. `done` is a sentence for the error's advice that
+        says what has succeeded, such as "FILE is complete".
         """
         while self._returning:
             instance = self._returning[0]

@@ -1,11 +1,14 @@
 """Implements `mesosctl volume restore` and `volume purge`, which recover or delete data in the agents' trash.
 
-When a persistent volume is destroyed, an agent of mesosctl's own Mesos keeps its data for a while, as an *entry* of its
-*trash*. An entry can be restored into an existing volume on the same disk. It can also be given a *claim*: a prefix of
-persistence ids, so that the next matching volume on that disk starts with the entry's data.
+When a persistent volume is destroyed, an agent of mesosctl's own Mesos keeps the data for a while, as an *entry* of its
+*trash*. An entry can be restored into an existing volume on the same disk.
+
+An entry can also be restored into a volume that does not exist yet. For that, the entry gets a *claim*, which is a
+prefix of persistence ids. When the agent next creates a volume on that disk whose id has this prefix, the volume starts
+with the entry's data.
 
 An agent's `Holdings` list its live volumes and its trash, both as `StoredVolume`. For an entry, `entry.entry` is its id
-in the trash, and `entry.id` is the persistence id that its volume had.
+in the trash, and `entry.id` is the persistence id of the destroyed volume.
 """
 
 from __future__ import annotations
@@ -33,24 +36,24 @@ class VolumeRestoration(Plan):
 
     entry: StoredVolume
     volume: StoredVolume | None
-    """The volume that gets the data, or None for the next new volume whose id begins with `claim`."""
+    """The volume that gets the data. If it is None, the next new volume whose id begins with `claim` gets the data."""
     claim: str = ""
     app: str = ""
-    """The app or pod that gets the data; "" for another framework."""
+    """The app or pod that gets the data, or "" if the volume belongs to a framework other than Marathon."""
     unclaimed: Sequence[StoredVolume] = ()
-    """The other entries on the same disk that have had the same claim so far, and will lose it."""
+    """Other entries on the same disk that have the same claim now. They will lose the claim to this entry."""
 
 
 @dataclass(kw_only=True)
 class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     """The operation that restores an entry of the trash into a volume.
 
-    `replace` allows it to overwrite a volume that has data. `next_volume` claims the app's next volume, even if the app
-    has a volume now.
+    With `replace`, a volume that has data may be overwritten. With `next_volume`, the data goes to the app's next new
+    volume, even if the app has a volume now.
     """
 
     name: str
-    """The id of an entry, or of an app that has exactly one entry."""
+    """The id of an entry. It may also be the id of an app, if the trash has exactly one entry of that app."""
     to: str = ""
     """The app or the persistence id that gets the data, or "" for the app that the entry belonged to."""
     replace: bool = False
@@ -68,7 +71,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         entry = self._find_entry(holdings)
 
         live = [volume for agent in holdings for volume in agent.volumes]
-        # The target is a live volume with the given id or the entry's former id, or else a volume of the app.
+        # Look for a live volume by its id: the id in `--to`, or else the id of the destroyed volume. Without such a
+        # volume, look for the volumes of the app.
         by_id = [volume for volume in live if volume.id == (self.to or entry.id)]
         if by_id:
             app = by_id[0].app
@@ -109,8 +113,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def _plan_claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings]) -> VolumeRestoration:
         """Plan to give the entry's data to a volume that will be created later.
 
-        Marathon gives each volume a new id, so the claim is the prefix `APP#NAME#`. Another framework is expected to
-        use the same id again.
+        Marathon's persistence ids have the form `APP#NAME#UUID`, with a new UUID for each volume. So the claim is the
+        prefix `APP#NAME#`. Other frameworks are expected to use the same id again, so their claim is the whole id.
         """
         # A name with `#` is a persistence id, not an app.
         if entry.app and app and "#" not in app:
@@ -134,9 +138,9 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         )
 
     def _choose_volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume]) -> StoredVolume:
-        """Return the candidate on the entry's disk, preferring those with the entry's volume name.
+        """Return the candidate that is on the entry's disk. Candidates with the entry's volume name are preferred.
 
-        Raises RefusedError if there are several, or none, because an agent cannot restore data to another disk.
+        An agent cannot restore data to another disk. Raises RefusedError unless exactly one candidate fits.
         """
         same_name = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
         same_disk = [volume for volume in same_name if (volume.host, volume.disk) == (entry.host, entry.disk)]

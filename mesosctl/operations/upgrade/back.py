@@ -1,9 +1,11 @@
 """Implements `mesosctl rollback`, which returns the hosts to the version that they ran before the last upgrade.
 
-The steps themselves are in `steps.py`. Most of this module finds *losses*: features that the cluster uses and the
-previous version does not have, so that the plan can warn about them. Throughout, `lacks` is the set of features that
-the previous version is missing, by their names in `mesosctl/shared/features.txt`. A role that the previous version does
-not know, such as `ingress`, is in that set too.
+The steps themselves are in `steps.py`. Most of this module finds *losses*, so that the plan can warn about them. A loss
+is a feature that the cluster uses now, but that the previous version does not have.
+
+Throughout, `lacks` is the set of features that the previous version is missing. The features' names, such as "users",
+are listed in `mesosctl/shared/features.txt`. `lacks` also contains the roles that the previous version does not know,
+such as `ingress`.
 """
 
 from __future__ import annotations
@@ -34,15 +36,15 @@ from mesosctl.tasks.status import HostStatus
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RollbackPlan(Plan):
     former: upgrade.Former
-    """What the hosts have kept of the previous version."""
+    """The information about the previous version that the hosts have kept since the upgrade."""
     hosts: Sequence[Host] = ()
     """The hosts to roll back: those that were upgraded, and those that did not answer."""
     before: Mapping[str, HostStatus] = field(default_factory=dict)
     """The status of each host that answered, before the rollback."""
     losses: Sequence[str] = ()
-    """Warnings about features in use that the previous version lacks, and about credentials that will be reverted."""
+    """Warnings about the features that will be lost, and about credentials that will be reverted."""
     named: Collection[str] = ()
-    """The ids of the apps, pods and jobs that use a feature which the previous version lacks."""
+    """The ids of the apps, pods and jobs that use a lost feature."""
 
 
 class Rollback(Operation[RollbackPlan, Outcome]):
@@ -51,7 +53,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
     def plan(self, context: ClusterReader) -> RollbackPlan:
         """Plan the rollback of the upgraded hosts.
 
-        Raises RefusedError if there is no upgrade, or if it cannot be undone.
+        Raises RefusedError if there is no upgrade, or if the upgrade cannot be undone.
         """
         with context.open_run() as run:
             former = upgrade.gather_former_version(run)
@@ -82,7 +84,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         )
 
     def impact(self, plan: RollbackPlan, context: ClusterReader) -> Impact:
-        # `ends` takes the roles that no host will have any more. The other names in `lacks` match no role.
+        # `ends` lists the roles that no host will have after the rollback. `lacks` contains these roles. Its other
+        # names do no harm, because they match no role.
         return Impact(interrupted=plan.named, ends=plan.former.lacks)
 
     def apply(self, plan: RollbackPlan, context: ClusterWriter) -> Outcome:
@@ -95,22 +98,22 @@ def _find_lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Comp
 
 
 def _build_steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, HostStatus]) -> list[Step]:
-    """Return the steps that first stop the components which the previous version lacks, and then roll back the rest."""
+    """Return the steps of the rollback. The first steps stop the services that the previous version does not have."""
     lost = _find_lost_components(cluster, former.lacks)
     lost_services = {component.service for component in lost}
     running = upgrade.find_services_meant_to_run(list(statuses.values()))
     remaining = {name: services - lost_services for name, services in running.items()}
 
     steps = upgrade.rollback_steps(remaining, former.packages)
-    # Apply the current users again, because the restored files may contain a user who has been removed since. This
-    # comes right after the first step, which restores the files.
+    # The first step restores the old files, which may contain a user who has been removed since the upgrade. So write
+    # the current users again right after that step.
     if cluster.users and "users" not in former.lacks:
         steps.insert(1, USERS_STEP)
     return [*map(make_stop_step, reversed(lost)), *steps]
 
 
 def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[list[str], set[str]]:
-    """Return warnings about the apps, pods and jobs that use what the previous version lacks, and their ids."""
+    """Return warnings about the apps, pods and jobs that use a lost feature, and the ids of all of them."""
     cluster = context.cluster
     if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
         return [], set()
@@ -130,13 +133,13 @@ def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[li
 
 
 def _warn_of_unfinished_volume_changes(context: ClusterReader, lacks: Collection[str]) -> list[str]:
-    """Return warnings about volumes that are being moved or resized, which the previous version could not finish."""
+    """Return warnings about moves and resizes of volumes that the previous version could not finish."""
     try:
         with context.apis() as apis:
             # Residents are the instances that have persistent volumes.
             residents = Residents(apis.marathon).list()
     except ResidentsUnsupported:
-        # An interrupted rollback has already returned Marathon to the previous version.
+        # This Marathon is too old for the request, so an interrupted rollback has already reverted it.
         return []
     except MesosctlError as error:
         return [f"cannot check whether volumes are being moved, filled or enlarged: {error.what}"]
@@ -182,9 +185,10 @@ def _warn_of_lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator
 def _warn_of_reverted_credentials(principals: Collection[str]) -> Iterator[str]:
     """Yield a warning that the rollback reverts the credentials of these principals.
 
-    They are the principals whose credentials have changed since the upgrade.
+    `principals` are the Mesos principals whose credentials have changed since the upgrade.
     """
-    # The agents' shared credential does not count, because the upgrade itself removes it from the masters' file.
+    # `AGENT` is the principal that all agents used to share. It does not count, because the upgrade itself has changed
+    # it, by removing it from the masters' file.
     if names := sorted(set(principals) - {AGENT}):
         yield (
             f"the credentials of {host_list(names, 60)} have changed since the upgrade, and will be as before: "
@@ -235,9 +239,9 @@ def _warn_of_lost_protections(cluster: Cluster) -> Iterator[str]:
 
 
 def _warn_of_ignored_keys(in_use: Mapping[str, object]) -> Iterator[str]:
-    """Yield one warning that lists the inventory keys which are set, if there are any.
+    """Yield one warning that lists those keys of `in_use` that have a value. Yield nothing if there are none.
 
-    `in_use` maps each key to its value in the inventory.
+    `in_use` maps keys of the inventory to their values.
     """
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

@@ -1,7 +1,7 @@
 """Rolls out an upgrade: first to a few hosts, the *canaries*, and to all others only if the canaries still work.
 
-If a canary fails, or a service that worked there before does not recover, the canaries are rolled back automatically.
-Both `upgrade` and a `bootstrap` that changes the version use this.
+The canaries are rolled back automatically if the upgrade fails on one of them, or if one of their services does not
+recover. `mesosctl upgrade` uses this module, and so does a `mesosctl bootstrap` that changes the version.
 """
 
 from __future__ import annotations
@@ -26,13 +26,15 @@ RECOVERY_SECONDS = 180
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CanaryFailure:
-    """The state of the cluster after the canaries have failed, and their rollback has been attempted."""
+    """The state of the cluster after the upgrade has failed on the canaries, and mesosctl has tried to roll them
+    back.
+    """
 
     canaries: Sequence[str]
     not_restored: Sequence[str]
     """The canaries whose rollback failed."""
     ahead: Sequence[str]
-    """Other hosts that an earlier run has begun to upgrade, and that were not rolled back."""
+    """Other hosts that may have the new version, from an earlier attempt. They were not rolled back."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,7 +44,7 @@ class Upgraded(Outcome):
 
 
 def gather_statuses(context: ClusterReader) -> tuple[dict[str, HostStatus], Report]:
-    """Return the status of each selected host that answers, by name, and the report of the run that asked them."""
+    """Return the status of each selected host that answers, by name. Also return the report, which lists failures."""
     with context.open_run() as run:
         cluster = status.gather_status(run)
     return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
@@ -56,10 +58,11 @@ def roll_out(
     *,
     implicit: bool = False,
 ) -> Upgraded:
-    """Apply the upgrade's steps to the canaries, and if they work afterwards, to all selected hosts.
+    """Apply the upgrade's steps to the canaries. If the canaries work afterwards, apply them to all selected hosts.
 
-    `before` is each host's status before the upgrade. Failed canaries are rolled back, but interrupted ones are not. If
-    all hosts succeed, they are marked as upgraded. With `implicit`, the mark says that `bootstrap` made the upgrade.
+    `before` is each host's status before the upgrade. The canaries are rolled back after a failure, but not after
+    Ctrl-C. If all hosts succeed, the upgrade is marked as complete on each host. With `implicit`, that mark says that
+    `bootstrap` made the upgrade.
     """
     report = None
     if canaries:
@@ -83,17 +86,17 @@ def roll_out(
 def finalize_earlier(context: ClusterWriter) -> None:
     """Finalize an earlier upgrade, by deleting the files that its rollback would need.
 
-    Hosts that fail here are not reported, because the run that follows will report them.
+    A host that fails here is not reported. The new upgrade follows immediately, and will report the failure.
     """
     if context.apply_steps(upgrade.finalize_steps()).interrupted:
         raise KeyboardInterrupt
 
 
 def merge_canary_report(report: Report, canary_report: Report) -> Report:
-    """Return the report of the run on all hosts, with the canaries' results taken from their own run, `canary_report`.
+    """Combine the report of the run on all hosts with `canary_report`, from the earlier run on the canaries.
 
-    The canaries normally have nothing left to change in the run on all hosts. A canary that did change or fail in that
-    run keeps its result from there.
+    A canary normally has nothing left to change in the second run, so its results are taken from `canary_report`. But
+    if a canary did change or fail in the second run, those results are kept.
     """
     unchanged = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
     hosts = report.hosts | {name: host for name, host in canary_report.hosts.items() if name in unchanged}
@@ -103,7 +106,7 @@ def merge_canary_report(report: Report, canary_report: Report) -> Report:
 def _check_recovery(
     context: ClusterReader, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]
 ) -> None:
-    """Wait for the canaries' services to work again, and mark a canary as failed in the report if they do not.
+    """Wait for the canaries' services to work again. If a service does not, mark its host as failed in the report.
 
     Only services that worked before the upgrade count. Nothing is checked if the report has a failure already.
     """

@@ -1,8 +1,8 @@
-"""Interprets `mesosctl upgrade --to VERSION`, and checks that the hosts' package repositories can provide it.
+"""Interprets `mesosctl upgrade --to VERSION`, and checks that the hosts' package repositories have that version.
 
-The option chooses a version only for software that comes from OS packages. If the version is fixed elsewhere (by a
-tarball or a pinned package in the inventory, or by mesosctl's own Mesos), `--to` must agree with the fixed version. A
-*part* is `mesos` or `zookeeper`.
+The option applies to two *parts* of the cluster's software: `mesos` and `zookeeper`. It can choose a version only if
+the part comes from OS packages. Otherwise the version is already fixed: by a tarball or a pinned package in the
+inventory, or because mesosctl installs its own Mesos. `--to` must then agree with the fixed version.
 """
 
 from __future__ import annotations
@@ -24,9 +24,8 @@ MESOS, ZOOKEEPER = "mesos", "zookeeper"
 def parse_target_versions(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
     """Parse the values of `--to`, and return the version to get from package repositories for each part.
 
-    A value is `VERSION` (of Mesos), `mesos=VERSION` or `zookeeper=VERSION`. A part whose version is fixed elsewhere is
-    omitted from the result. If the fixed version differs from the requested one, UsageError is raised, and says what to
-    edit.
+    A value is `VERSION` (of Mesos), `mesos=VERSION` or `zookeeper=VERSION`. A part whose version is already fixed is
+    omitted from the result. Raises UsageError if the fixed version differs from the requested version.
     """
     versions: dict[str, str] = {}
     for word in words:
@@ -96,12 +95,15 @@ def _is_pinned(package: str) -> bool:
 
 
 def contains_version(text: str, version: str) -> bool:
-    """Return whether a text contains this version, or a more specific one: `mesos-1.11.0-el9` has 1.11, but not 1.1."""
+    """Return whether a text contains this version. For example, `mesos-1.11.0-el9` contains 1.11, but not 1.1."""
     return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
 
 
 def refuse_unavailable(packages: Versions, requested: Mapping[str, str]) -> None:
-    """Raise RefusedError if a requested version is not available, or if installing it would change other packages."""
+    """Raise RefusedError if a requested version is not available, or if installing it would change other packages.
+
+    `packages` has the installed and the available package versions of each host, by host name.
+    """
     for part, version in requested.items():
         _refuse_unless_offered(packages, part, version)
     for name, host_packages in packages.items():
@@ -116,7 +118,7 @@ def refuse_unavailable(packages: Versions, requested: Mapping[str, str]) -> None
 
 
 def collect_warnings(packages: Versions) -> dict[str, list[str]]:
-    """Return the warnings to show before the operator confirms, each with the names of the hosts that it concerns."""
+    """Return the warnings to show before the operator confirms. Each warning maps to the names of its hosts."""
     grouped: dict[str, list[str]] = {}
     for name, host in packages.items():
         host_notes = [
@@ -124,7 +126,7 @@ def collect_warnings(packages: Versions) -> dict[str, list[str]]:
             for package in host.changes
             if not package.can_return
         ]
-        # `unread` is the error with which a package source could not be read.
+        # `unread` is the error message if a package source could not be read.
         if host.unread:
             host_notes.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
         for note in host_notes:
@@ -133,14 +135,16 @@ def collect_warnings(packages: Versions) -> dict[str, list[str]]:
 
 
 def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
-    """Raise RefusedError unless every host that gets this part from a package can get the requested version."""
+    """Raise RefusedError unless the requested version is available on every host that installs this part as a
+    package.
+    """
     part_packages = {
         name: [package for package in host.versions if _part_of_package(package) == part]
         for name, host in packages.items()
     }
     by_host = {name: versions for name, versions in part_packages.items() if versions}
     if not by_host and (part, version) == (ZOOKEEPER, PINNED_VERSION):
-        # Systems without a ZooKeeper package get this release anyway, as a tarball.
+        # On systems without a ZooKeeper package, mesosctl installs exactly this version from a tarball.
         return
 
     # `wanted` is "" if the package sources do not have the requested version.

@@ -1,8 +1,8 @@
 """Implements `mesosctl upgrade` and `mesosctl upgrade --finalize`.
 
 `upgrade` installs new versions of ZooKeeper, Mesos and Marathon, first on a few *canary* hosts. Each host keeps the
-files of its previous version, so that `rollback` can return to it. `--finalize` deletes those files. A host keeps only
-one previous version, so an upgrade must be finalized or rolled back before the next.
+files of its previous version, so that `mesosctl rollback` can return to that version. `--finalize` deletes those files.
+A host keeps only one previous version, so an upgrade must be finalized or rolled back before the next upgrade.
 """
 
 from __future__ import annotations
@@ -30,19 +30,19 @@ from mesosctl.tasks.status import HostStatus
 class UpgradePlan(Plan):
     report: Report
     before: Mapping[str, HostStatus]
-    """The status before the upgrade of each host that answered, by name."""
+    """The status of each host before the upgrade, by name. Hosts that did not answer are missing."""
     packages: package_versions.Versions
     canaries: Sequence[Host]
     notes: Mapping[str, Sequence[str]]
-    """The warnings to show before the operator confirms, each with the hosts that it concerns."""
+    """The warnings to show before the operator confirms. Each warning maps to the names of its hosts."""
     finalizes_earlier: bool
-    """Whether an earlier upgrade, which `bootstrap` made, is finalized first."""
+    """Whether an earlier upgrade is finalized first. That is done only for an upgrade that `bootstrap` made."""
 
 
 @dataclass
 class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
     chosen: Mapping[str, str]
-    """The versions to take from the hosts' package repositories; see `choice.parse_target_versions`."""
+    """The versions that `--to` has chosen from the package repositories, under the keys `mesos` and `zookeeper`."""
     action = "upgrade"
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -107,8 +107,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         with context.open_run() as run:
             run.gather()
             upgrade.refuse_upgrade(run.cluster, run.facts)
-            # `context.source` is set if the packages come from an offline bundle. A bundle has only the packages that
-            # are missing, and no newer ones, so there is nothing to look up.
+            # `context.source` is set if the packages come from an offline bundle. A bundle supplies only missing
+            # packages, and never newer versions of installed packages. So there is nothing to look up.
             if not context.source:
                 packages = package_versions.query_hosts(
                     run, package_versions.choose_requested_versions(run, self.chosen)
@@ -126,8 +126,8 @@ class FinalizePlan(Plan):
 class Finalize(Operation[FinalizePlan, Outcome]):
     """The operation that makes an upgrade final, by deleting the files of the previous version.
 
-    It also stops the masters from accepting the credential that all agents used to share, and marks the hosts so that
-    old releases of mesosctl refuse to downgrade them.
+    In older releases, all agents shared one credential. This operation makes the masters stop accepting that
+    credential. It also marks the hosts, so that old releases of mesosctl refuse to downgrade them.
     """
 
     action = "finalize"
@@ -153,7 +153,8 @@ class Finalize(Operation[FinalizePlan, Outcome]):
 def _find_hosts_to_upgrade(dry_run: Report) -> set[str]:
     """Return the hosts that an upgrade would really change, according to the report of its dry run.
 
-    Bookkeeping does not count: keeping files for a rollback, the host's identity, and deleting old releases.
+    Bookkeeping does not count as a change: copying files for a rollback, updating the host's identity file, and
+    deleting old releases.
     """
     bookkeeping = (remove_outdated_releases().name, identity.RESOURCE_NAME)
     hosts_to_upgrade: set[str] = set()

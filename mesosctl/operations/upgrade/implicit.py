@@ -1,11 +1,11 @@
-"""Plans the *implicit* upgrade that `bootstrap` makes if it would install other versions than the hosts run.
+"""Plans the *implicit* upgrade that `mesosctl bootstrap` makes when it installs new versions of the software.
 
-That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `upgrade`, an implicit
-upgrade keeps the previous version for a rollback, and tries a few *canary* hosts first. Unlike `upgrade`, it refuses
-nothing: if a canary could not work, it reports why and goes on without canaries.
+That happens after mesosctl itself was updated, or a tarball in the inventory was changed. Like `mesosctl upgrade`, an
+implicit upgrade keeps the previous version for a rollback, and is tried on a few *canary* hosts first. But an implicit
+upgrade is never refused. If canaries cannot be used, it reports why, and upgrades all hosts without them.
 
-A *release* is an unpacked archive that services run from. `facts.releases` has the path and the checksum of each
-release on a host.
+A *release* is an unpacked archive that services run from. Each host reports the path and the checksum of its releases,
+in `facts.releases`.
 """
 
 from __future__ import annotations
@@ -35,20 +35,21 @@ RESOURCE_BY_RELEASE_PATH = {
     MARATHON_RELEASE: f"link {MARATHON_RELEASE}",
     ZOOKEEPER: f"archive {ZOOKEEPER}",
 }
-"""The paths of the releases that services run from, each with the name of the resource that replaces the release."""
+"""The paths of the releases. Each maps to the name that a dry run reports when it would replace that release."""
 SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
 """Flags of masters and agents that other hosts must agree with."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImplicitUpgrade:
-    """The plan for an upgrade within a `bootstrap`. `why_no_canary` is "" if there is no obstacle to canaries."""
+    """The plan for an upgrade within a `bootstrap`."""
 
     dry_run: Report
     before: Mapping[str, HostStatus]
     """The status of each host that answered, before the upgrade."""
     canaries: Sequence[Host]
     why_no_canary: str
+    """Why no canaries are used, or "" if they are used."""
     other_changes: str
     """A description of what the run changes besides versions, or "" if there is nothing.
 
@@ -62,9 +63,10 @@ class ImplicitUpgrade:
 
 
 def is_possible(context: ClusterReader) -> bool:
-    """Return whether a host has a release installed whose checksum is not among those that would be installed now.
+    """Return whether `bootstrap` may replace a release on a selected host.
 
-    This is a quick test that uses only the gathered facts. Only a dry run can tell for certain whether there is an
+    This is a quick test that needs no further contact with the hosts. It compares the checksums of the installed
+    releases with the checksums of the declared software. Only a dry run can tell for certain whether there is an
     upgrade.
     """
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
@@ -87,7 +89,8 @@ def is_possible(context: ClusterReader) -> bool:
         # `cluster.bundles` then has mesosctl's own Mesos, packed for each platform among the hosts.
         cluster = bundled.attach_bundles(context.cluster, facts)
     except MesosctlError:
-        # The run will report this error, after the safety checks, which may explain it.
+        # Do not raise the error here. The run reports it later, after the safety checks, which may give a better
+        # explanation.
         return False
 
     declared = {bundle.sha256 for bundle in cluster.bundles.values()}
@@ -128,9 +131,9 @@ def plan_upgrade(context: ClusterReader, dry_run: Report, *, use_canary: bool) -
 
 
 def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]]) -> str:
-    """Describe what the run changes besides versions that a canary or a rollback cannot cope with, or return "".
+    """Describe the run's other changes that would break a canary or a rollback. Return "" if there are none.
 
-    `pending` has a pair of host name and resource for each change of the dry run.
+    `pending` has a pair of a host name and a resource name for each change in the dry run.
     """
     cluster = context.cluster
     if upgrade.list_irreversible_changes(cluster, context.facts):
@@ -143,7 +146,7 @@ def _describe_other_changes(context: ClusterReader, pending: set[tuple[str, str]
 
 
 def _explain_missing_canary(context: ClusterReader, other_changes: str) -> str:
-    """Return the reason why no canary can be used, or "" if one can.
+    """Return the reason why no canary can be used, or "" if there is no such reason.
 
     A canary has to work together with hosts that have not been changed yet.
     """
@@ -170,8 +173,9 @@ def _changes_shared_settings(context: ClusterReader, host: Host, pending: set[tu
     shared_files: tuple[str, ...] = ("zk", "masters", *security.READ_BY)
     programs = filter(None, (installed.master, installed.agent))
     if logins.are_used(cluster) and any("logins" not in program.flags for program in programs):
-        # This upgrade replaces a shared credential by separate ones. It changes the other files too, but only by taking
-        # things out of them, so the host still works with hosts that have not been upgraded.
+        # The host still uses the credential that older releases shared among all agents, and this upgrade gives each
+        # agent its own. That changes most of the shared files, but only by removing entries. The host still works with
+        # hosts that are not upgraded, so only these two files count.
         shared_files = ("masters", "ca.pem")
     if any((host.name, f"file {directory}/{name}") in pending for name in shared_files):
         return True

@@ -1,8 +1,8 @@
-"""Finds the apps, pods and jobs that use something that the Marathon of an earlier mesosctl release does not support.
+"""Finds the apps, pods and jobs that would be harmed by a rollback to the Marathon of an earlier mesosctl release.
 
-`rollback` lists them in its plan. Throughout, `lacks` is the set of features that the previous release is missing, by
-their names in `mesosctl/shared/features.txt`. Those features are coarse. The keys of `_FEATURES` here are finer, and
-each of them came with one of those features.
+`mesosctl rollback` lists them in its plan. Throughout, `lacks` is the set of features that the previous release is
+missing. The features' names, such as "fields" or "jobs", are listed in `mesosctl/shared/features.txt`. One such feature
+can cover several things that a definition may use. `_FEATURES` has an entry for each of these things.
 """
 
 from __future__ import annotations
@@ -21,9 +21,11 @@ class _Feature(NamedTuple):
     """Something that a definition can use, and that earlier releases do not support."""
 
     came_with: str
-    """The feature in `mesosctl/shared/features.txt` that introduced it."""
+    """The feature in `mesosctl/shared/features.txt` that introduced this thing."""
     loss: str
-    """What happens without it, as the end of a sentence that begins with "the previous version"."""
+    """What a release without that feature does. The text continues a sentence that begins with "the previous
+    version".
+    """
 
 
 _FEATURES = {
@@ -55,7 +57,9 @@ class AffectedApps(NamedTuple):
 
 
 def could_lose(lacks: Collection[str]) -> bool:
-    """Return whether any of the missing features concerns definitions, so that Marathon has to be asked for them."""
+    """Return whether any missing feature can affect definitions. If not, there is no need to fetch them from
+    Marathon.
+    """
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
@@ -63,7 +67,8 @@ def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bo
     """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
 
     `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the
-    rollback. Only then do ids matter that are too long for a DNS label.
+    rollback. If it does, an id that is too long for a DNS label counts too, because the previous release shortens such
+    an id differently.
     """
     ids_by_feature: dict[str, list[str]] = {"job": [job["id"] for job in listing.jobs]}
     for spec in (*listing.apps, *(pod["spec"] for pod in listing.pods)):
@@ -81,10 +86,10 @@ def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bo
 
 
 def find_unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[AffectedApps]:
-    """Yield the apps that are in the middle of a change to their volumes which the previous version cannot finish.
+    """Yield the apps whose volumes are being changed in a way that the previous version cannot finish.
 
-    `residents` are the instances with persistent volumes. One is "held" while a command keeps it stopped to work on its
-    volumes.
+    `residents` are the instances with persistent volumes. An instance is "held" while a command keeps it stopped to
+    work on its volumes.
     """
     moving = sorted({resident.app for resident in residents if resident.held_for or resident.move})
     if moving and "moves" in lacks:
@@ -136,7 +141,8 @@ def _detect_features(spec: Json) -> Iterator[str]:
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
     parameters = {parameter["key"] for parameter in container.get("docker", {}).get("parameters", ())}
     has_own_network = any(network.get("mode") != "host" for network in spec.get("networks", ()))
-    # A Docker container with a persistent volume and its own network keeps its host name, unless the app sets one.
+    # Newer releases give a Docker container a lasting host name if it has a persistent volume and its own network. An
+    # app that sets `hostname` itself does not depend on that.
     uses_docker_volume = persistent and "docker" in container
     if uses_docker_volume and has_own_network and "hostname" not in parameters:
         yield "host name"
