@@ -33,26 +33,33 @@ _STDERR = 2
 _MAX_BACKOFF_SECONDS = 1.0
 """The longest wait before reconnecting.
 
-The agent sets a limit too (MESOS_SUBSCRIPTION_BACKOFF_MAX). Half of that limit is used if it is shorter, so that no
-executor reconnects too late.
+The agent sets its own limit in MESOS_SUBSCRIPTION_BACKOFF_MAX. The executor waits at most half of the agent's limit, so
+that it is sure to reconnect in time.
 """
 _LAST_CALLS_SECONDS = 5.0
-"""How long a crashed executor tries to report its failure. Without that report, the agent still fails its tasks."""
+"""How long a crashed executor keeps trying to report its failure.
+
+If the report does not arrive, the agent marks the executor's tasks as failed anyway.
+"""
 
 
 class ExecutorCore(Protocol):
     """The part of an executor that makes the decisions. `AgentLink` calls these methods."""
 
-    def subscription(self) -> Call: ...
+    def subscription(self) -> Call:
+        """Return the SUBSCRIBE call to send on a new connection."""
+        ...
 
-    def event(self, event: Event) -> None: ...
+    def event(self, event: Event) -> None:
+        """Handle an event from the agent."""
+        ...
 
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""
         ...
 
     def abandoned(self) -> None:
-        """Handle the final loss of the agent: it has rejected this executor, or has not come back in time."""
+        """Handle the final loss of the agent, which has either rejected this executor or not come back in time."""
         ...
 
 
@@ -60,9 +67,10 @@ class AgentLink:
     """Connects an `ExecutorCore` to the agent, and runs the executor's background tasks."""
 
     def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
-        """Read the settings from `environment`, which the agent has prepared. `agent` overrides the address in it.
+        """Read the settings from the `environment` that the agent has prepared for this executor.
 
-        Raises KeyError and ValueError.
+        If `agent` is given, it is used instead of the address in the environment. Raises KeyError if a variable is
+        missing, and ValueError if a value is invalid.
         """
         self.endpoint = agent or parse_agent_endpoint(environment)
         self.identity = Identity(
@@ -90,14 +98,17 @@ class AgentLink:
     def log_once(self, text: str) -> None:
         """Log a failure, unless the same text has been logged since the executor last subscribed.
 
-        The agent may be down for months, and nothing rotates the log during that time.
+        Only the agent rotates the executor's log. If the agent is down for a long time, a message for each attempt to
+        reconnect could fill the disk.
         """
         if text not in self._logged_failures:
             self._logged_failures.add(text)
             log(text)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Run `work` in the background. Its exception goes to the loop's exception handler, like a callback's."""
+        """Run `work` in the background. If it raises an exception, the event loop's exception handler gets the
+        exception.
+        """
         task = asyncio.create_task(work)
         self._background_tasks.add(task)
         task.add_done_callback(self._on_task_done)
@@ -117,15 +128,19 @@ class AgentLink:
             task.cancel()
 
     async def serve_or_fail(self, executor: ExecutorCore, crashed: Callable[[str], list[Call]]) -> None:
-        """Like `serve`, but also handle unexpected exceptions. Only for a program that owns the event loop.
+        """Like `serve`, but also handle unexpected exceptions.
 
-        After such an exception, the executor's state cannot be trusted. The error message is passed to `crashed`, the
-        calls that it returns are sent to the agent, and RuntimeError is raised.
+        This replaces the event loop's exception handler, so use it only in a program that owns the loop.
+
+        After an unexpected exception, the executor's state cannot be trusted. `on_crashed` is then called with the
+        error message, and returns the last calls for the agent. This method sends those calls and raises RuntimeError.
         """
         errors: list[Exception] = []
 
         def handle_loop_exception(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-            if "handle" in context and "exception" in context:  # from a callback, not a mere warning of asyncio
+            # asyncio also calls this handler for mere warnings. Only an exception from a callback has both of these
+            # keys.
+            if "handle" in context and "exception" in context:
                 errors.append(context["exception"])
                 self.stop()
             else:
@@ -137,7 +152,7 @@ class AgentLink:
             return
 
         message = f"The executor failed: {type(errors[0]).__name__}: {errors[0]}"
-        # Use a new connection, because the usual one may have been interrupted in the middle of a call.
+        # Use a new connection, because the regular connection may have been interrupted in the middle of a call.
         connection = AgentConnection(self.endpoint)
         with suppress(OSError, EOFError, CallRefusedError, ValueError):
             async with asyncio.timeout(_LAST_CALLS_SECONDS):
@@ -148,8 +163,9 @@ class AgentLink:
     async def _receive_events(self, executor: ExecutorCore) -> None:
         """Subscribe, pass each event to the executor, and subscribe again whenever the connection is lost.
 
-        The executor is told that it is abandoned if the agent rejects it or does not come back. If the framework uses
-        checkpointing, the agent has until the recovery timeout to come back; otherwise the first loss is final.
+        Finally call `executor.abandoned` if the agent rejects the executor or does not come back. If the framework uses
+        checkpointing, the agent has until the recovery timeout to come back. Without checkpointing, the first lost
+        connection is final.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._recovery_seconds
@@ -178,7 +194,11 @@ class AgentLink:
         executor.abandoned()
 
     async def _send_calls(self) -> None:
-        """Send the queued calls in order. A failed call is dropped here, because the next subscription repeats it."""
+        """Send the queued calls in order.
+
+        A call that fails is not retried here. The executor's next SUBSCRIBE call includes every status update that the
+        agent has not acknowledged.
+        """
         while True:
             call = await self._call_queue.get()
             try:
@@ -201,7 +221,10 @@ class CallRefusedError(Exception):
 
 
 class AgentConnection:
-    """A minimal HTTP client for the executor API. Calls reuse one connection, and each subscription opens its own."""
+    """A minimal HTTP client for the executor API.
+
+    All calls share one connection. Each subscription opens a separate connection.
+    """
 
     def __init__(self, agent: AgentEndpoint) -> None:
         self._agent = agent
@@ -226,7 +249,8 @@ class AgentConnection:
     async def call(self, body: bytes) -> None:
         """Send a call. Raises OSError and CallRefusedError.
 
-        If a reused connection fails, it may have been idle for too long, so the call is repeated once on a new one.
+        A reused connection may have been closed because it was idle for too long. So if the call fails on a reused
+        connection, it is repeated once on a new connection.
         """
         is_new_connection = self._call_connection is None
         try:
@@ -268,7 +292,7 @@ class AgentConnection:
 
 
 async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
-    """Read the status and the headers of an answer; header names are in lower case."""
+    """Read the status and the headers of an HTTP response. The header names are returned in lower case."""
     status_line = await _read_line(reader)  # such as "HTTP/1.1 200 OK"
     status = int(status_line.split(" ")[1])
     headers = {}
@@ -293,9 +317,10 @@ TOKEN_VARIABLE = "MESOS_EXECUTOR_AUTHENTICATION_TOKEN"
 HOSTNAME_VARIABLE = "MESOSCTL_AGENT_HOSTNAME"
 """The environment variable with the agent's host name. It is set if the agent uses TLS."""
 TLS_FILE_VARIABLE = "MESOSCTL_AGENT_TLS"
-"""The environment variable with the path of a file to which the agent writes its TLS settings at each start.
+"""The environment variable with the path of a file that has the agent's current TLS settings.
 
-From that file, a running executor learns whether a restarted agent has other settings.
+The agent rewrites that file at each start. So a running executor can find out whether a restarted agent has different
+settings.
 """
 
 
@@ -305,7 +330,7 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
     host: str
     port: int
     tls: TlsChoice = msgspec.field(default_factory=lambda: TlsChoice(None))
-    """Decides for each connection whether to use TLS, which can change when the agent restarts."""
+    """Decides for each connection whether to use TLS. The answer can change when the agent restarts."""
     name: str | None = None
     """The agent's hostname in its certificate."""
     token: str | None = None
@@ -315,8 +340,9 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
         try:
             return await self._open()
         except OSError as error:
-            # The traceback's asyncio frames refer back to the error. That cycle would hold 256 kB for each refused
-            # handshake until the next garbage collection, and an executor's memory counts against its task's limit.
+            # Drop the traceback, because its asyncio frames refer back to the error. That reference cycle would hold
+            # 256 kB for each refused handshake until the next garbage collection. This matters because an executor's
+            # memory counts against its task's limit.
             raise error.with_traceback(None) from None
 
     async def _open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:

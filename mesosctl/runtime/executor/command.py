@@ -1,7 +1,7 @@
 """The command executor, which runs one task as a child process.
 
-`command_core` makes the decisions. This module supplies the I/O: the connection to the agent, the task's process, and
-the probes for its checks.
+The class `CommandExecutor` in `command_core` makes the decisions. This module supplies the I/O: the connection to the
+agent, the task's process, and the probes for the task's checks.
 """
 
 from __future__ import annotations
@@ -40,7 +40,10 @@ _PRIVATE_VARIABLES = frozenset(
 
 
 class CommandProgram(AgentLink):
-    """Connects a `CommandExecutor` to the agent and to the task's process, by implementing `CommandEffects`."""
+    """Connects a `CommandExecutor` to the agent and to the task's process.
+
+    The `CommandExecutor` calls the methods of this class to act on its decisions (see the protocol `CommandEffects`).
+    """
 
     def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
         super().__init__(environment, agent)
@@ -63,7 +66,7 @@ class CommandProgram(AgentLink):
         return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
 
     def adopt_orphans(self) -> None:
-        """Make this process a subreaper, so that the orphans of the task's processes become its children."""
+        """Make the executor a subreaper, so that orphaned processes of the task become children of the executor."""
         self._process.adopt_orphans()
 
     async def run(self) -> None:

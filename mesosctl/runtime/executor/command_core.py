@@ -1,8 +1,11 @@
 """The logic of the command executor, which runs exactly one task.
 
-`CommandExecutor` is told about the agent's events and about the start and exit of the task's command. It responds with
-status updates and signals. It is synchronous and does no I/O itself, but acts through `CommandEffects`, which `command`
-implements for a process and `docker` for a container. The task's states are tracked by `TaskLife`.
+`CommandExecutor` is told about the agent's events, and about the start and exit of the task's command. It responds with
+status updates and signals. It is synchronous and does no I/O itself, but acts through `CommandEffects`. The module
+`command` implements those effects for a process, and the module `docker` implements them for a container.
+
+`TaskLife` tracks the task's state and carries out a kill. `Reports` sends the status updates, and keeps them until the
+agent acknowledges them.
 """
 
 from __future__ import annotations
@@ -58,11 +61,11 @@ class CommandExecutor:
         """Whether the agent is gone for good. The executor then exits without waiting for acknowledgements."""
 
     def subscription(self) -> Call:
-        """Return the SUBSCRIBE call, for the first subscription or a later one."""
+        """Return the SUBSCRIBE call, for the first connection to the agent or for a reconnection."""
         return self._reports.make_subscribe_call([self._task.info] if self._task else [])
 
     def event(self, event: Event) -> None:
-        """Handle an event of the agent."""
+        """Handle an event from the agent."""
         match event.type:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
@@ -110,8 +113,9 @@ class CommandExecutor:
     def on_failed(self, problem: str, *, may_have_started: bool = False) -> None:
         """Fail the task because its command could not be started.
 
-        With `may_have_started`, the status update gets a reason that does not rule out that the command has run.
-        Marathon uses the reason to tell whether the task can have touched its volume.
+        Pass `may_have_started` if it is uncertain whether the command ran. The status update then gets the reason
+        REASON_EXECUTOR_TERMINATED. The usual reason would tell Marathon that the task never ran, and so cannot have
+        touched its volume.
         """
         assert self._task is not None
         if may_have_started:
@@ -133,7 +137,7 @@ class CommandExecutor:
     def on_exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """Report that the command has exited. `status` is encoded as by waitpid(2).
 
-        `limitation` is given if the command was killed for exceeding a resource limit.
+        If the command was killed for exceeding a resource limit, `limitation` says which limit.
         """
         assert self._task is not None
         self._task.on_exited(status, message, limitation)
@@ -152,6 +156,8 @@ class CommandExecutor:
     def _shut_down(self) -> None:
         """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""
         if self._task and self._task.is_alive:
+            # The agent kills this executor when the shutdown grace period ends. Leave a margin to kill the task before
+            # that.
             max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
             self._task.kill(min(self._task.grace_seconds, max_grace_seconds))
         elif self._is_abandoned or not self._reports.waiting:

@@ -1,7 +1,8 @@
 """The default executor, which runs task groups (Marathon's pods) with each task in a nested container.
 
-`default_core` makes the decisions, and this module supplies the I/O. The executor starts no processes itself. It asks
-the agent's operator API to launch, wait for and signal the containers, and to run checks inside them.
+The class `DefaultExecutor` in `default_core` makes the decisions, and this module supplies the I/O. The executor starts
+no processes itself. It asks the agent's operator API to launch, wait for and signal the containers, and to run checks
+inside them.
 """
 
 from __future__ import annotations
@@ -55,10 +56,10 @@ class AgentApi:
             return decode(Response, body) if body else None
 
     async def run_session(self, call: Call, running: asyncio.Event) -> None:
-        """Send a call that launches a session (a command inside a container), and discard its output until it exits.
+        """Send a call that launches a session (a command inside a container), and wait until the command exits.
 
-        Cancelling this closes the connection, which kills the command. `running` is set while the command runs. Raises
-        the same errors as the method `call`.
+        The command's output is discarded. The event `running` is set while the command runs. Cancelling this coroutine
+        closes the connection, and the agent then kills the command. Raises the same errors as the method `call`.
         """
         accept = "Accept: application/recordio\r\nMessage-Accept: application/json\r\n"
         async with self._open_response(call, accept) as (reader, _), aclosing(read_chunks(reader)) as records:
@@ -71,7 +72,9 @@ class AgentApi:
     async def _open_response(
         self, call: Call, accept: str
     ) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
-        """Send a call on a new connection, and yield a reader for the response's body and the response's headers."""
+        """Send a call on a new connection. Yield a pair: a reader for the response's body, and the response's
+        headers.
+        """
         reader, writer = await self._agent.open()
         try:
             body = encode(call)
@@ -88,16 +91,19 @@ class AgentApi:
 
 
 CONTAINERS = "containers"
-"""The folder of the sandboxes of nested containers."""
+"""The subfolder of the executor's sandbox that holds the sandboxes of the nested containers."""
 TASKS = "tasks"
-"""The folder that has, for each task, a link to the sandbox of its container."""
+"""The subfolder of the executor's sandbox with a link for each task, which points to the task's own sandbox."""
 _RETRY_SECONDS = 1.0
 _CALL_ERRORS = (OSError, EOFError, ValueError, AgentCallError)
 _SandboxPath = Volume.Source.SandboxPath
 
 
 class DefaultProgram(AgentLink):
-    """Connects a `DefaultExecutor` to the agent, by implementing `DefaultEffects`."""
+    """Connects a `DefaultExecutor` to the agent.
+
+    The `DefaultExecutor` calls the methods of this class to act on its decisions (see the protocol `DefaultEffects`).
+    """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
@@ -115,7 +121,11 @@ class DefaultProgram(AgentLink):
         self.spawn(self._signal(container_id, number))
 
     def prober(self, container_id: ContainerID) -> IndirectProber:
-        """Return the object that carries out a task's checks. Without the agent, a check counts as not tried."""
+        """Return the object that carries out a task's checks.
+
+        The checks run through the agent. While the agent is unreachable, a check counts as not tried, instead of as
+        failed.
+        """
         run = partial(self._run_within, container_id)
         return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
 
@@ -161,10 +171,10 @@ class DefaultProgram(AgentLink):
             return result.exit_status if result else None
 
     async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
-        """Run a check's command inside the container `parent`, and return its exit code, as a shell would report it.
+        """Run a check's command inside the container `parent`, and return its exit code.
 
-        The result is `NotTried.NO_AGENT` if the agent is unreachable. Raises ValueError if the agent refuses the
-        command or does not know its status.
+        Return `NotTried.NO_AGENT` if the agent is unreachable. Raises ValueError if the agent refuses the command or
+        does not know its exit status.
         """
         container_id = ContainerID(str(uuid.uuid4()), parent)
         launch = Call.LaunchNestedContainerSession(container_id, command)
@@ -189,7 +199,11 @@ class DefaultProgram(AgentLink):
         return code if code >= 0 else 128 - code
 
     async def _signal(self, container_id: ContainerID, number: int) -> None:
-        """Have the agent send a signal to a container. Retries while the agent is unreachable."""
+        """Have the agent send a signal to a container, and retry while the agent is unreachable.
+
+        The grace period of a kill must not run out while SIGTERM is delayed, so the executor is told when SIGTERM is
+        delivered.
+        """
         kill = Call.KillNestedContainer(container_id, number)
         call = Call(type=Call.Type.KILL_NESTED_CONTAINER, kill_nested_container=kill)
         if number == SIGTERM:
@@ -200,7 +214,7 @@ class DefaultProgram(AgentLink):
             self._executor.on_stop_signal_delivered(container_id)
 
     async def _try_call(self, call: Call) -> bool:
-        """Send a call, and log any failure. Return False if the agent did not answer, and True even if it refused."""
+        """Send a call, and log any failure. Return whether the agent answered, even if the answer was a refusal."""
         try:
             await self._api.call(call)
         except (OSError, EOFError) as error:
@@ -214,7 +228,8 @@ class DefaultProgram(AgentLink):
 def build_launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
     """Return the call that launches a task's container.
 
-    A task that does not share the executor's control groups needs LAUNCH_CONTAINER, the only call that sets limits.
+    A task that does not share the executor's control groups has resource limits of its own. Such a task needs the call
+    LAUNCH_CONTAINER, because LAUNCH_NESTED_CONTAINER cannot set limits.
     """
     command, container = build_task_command(task), build_task_container(task)
     if container and container.linux_info and not container.linux_info.share_cgroups:
@@ -225,7 +240,7 @@ def build_launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
 
 
 def build_task_command(task: TaskInfo) -> CommandInfo:
-    """Return the command of a task's container, with the role of its resources in the environment."""
+    """Return the command of a task's container, with the variable MESOS_ALLOCATION_ROLE added to its environment."""
     command = task.command or CommandInfo()
     task_variables = command.environment.variables if command.environment else ()
     role_variables = tuple(
@@ -246,7 +261,10 @@ def build_task_container(task: TaskInfo) -> ContainerInfo | None:
 
 
 def _make_parent_volume(resource: Resource) -> Volume:
-    """Return a volume that gives a nested container a persistent volume, which lies in the executor's sandbox."""
+    """Return the `Volume` that makes a persistent volume available in a nested container.
+
+    The agent puts persistent volumes into the sandbox of the executor, which is the nested container's parent.
+    """
     assert resource.disk is not None
     assert resource.disk.volume is not None
     volume = resource.disk.volume

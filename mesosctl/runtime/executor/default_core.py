@@ -3,7 +3,8 @@
 As in Apache Mesos (src/launcher/default_executor.cpp), a group is launched completely or not at all. When a task fails
 or is killed, the rest of its group is killed, while other groups continue. The executor exits when no task is left.
 
-This module is synchronous and does no I/O. It acts through `DefaultEffects`, which `default` implements.
+This module is synchronous and does no I/O. It acts through `DefaultEffects`, which the module `default` implements.
+`Reports` sends the status updates, and keeps them until the agent acknowledges them.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ class DefaultEffects(Protocol):
     def signal(self, container_id: ContainerID, number: int) -> None: ...
 
     def prober(self, container_id: ContainerID) -> CheckProber:
-        """Return the prober for checks. It runs commands within that container."""
+        """Return the object that carries out a task's checks. It runs check commands inside this container."""
 
     def stop(self) -> None:
         """Make the executor exit."""
@@ -55,6 +56,8 @@ class DefaultEffects(Protocol):
 
 @dataclass(eq=False)
 class _Group:
+    """The tasks of one task group."""
+
     members: list[_Member] = field(default_factory=list)
     is_ending: bool = False
     """Whether the group's remaining tasks are already being killed."""
@@ -71,7 +74,7 @@ class _Member:
     """The task's state machine, which reports its statuses and carries out a kill."""
     is_launched: bool = False
     problem: str | None = None
-    """Why the launch failed, if it did."""
+    """Why the launch failed, or None if it has not failed."""
 
     @property
     def is_settled(self) -> bool:
@@ -97,18 +100,18 @@ class DefaultExecutor:
         self._reports = Reports(identity, clock, effects.send)
         self._framework: FrameworkInfo | None = None
         self._container_id: ContainerID | None = None
-        """The executor's own container, the parent of all others."""
+        """The executor's own container, which is the parent of all task containers."""
         self._members: dict[str, _Member] = {}
         """The tasks of all groups, by task id."""
         self._members_by_container: dict[str, _Member] = {}
         self._shutting_down = False
 
     def subscription(self) -> Call:
-        """Return the SUBSCRIBE call, for the first subscription or a later one."""
+        """Return the SUBSCRIBE call, for the first connection to the agent or for a reconnection."""
         return self._reports.make_subscribe_call(member.life.info for member in self._members.values())
 
     def event(self, event: Event) -> None:
-        """Handle an event of the agent."""
+        """Handle an event from the agent."""
         match event.type:
             case Event.Type.SUBSCRIBED if event.subscribed:
                 self._framework = event.subscribed.framework_info
@@ -184,7 +187,8 @@ class DefaultExecutor:
         for task in tasks:
             container_id = ContainerID(str(uuid.uuid4()), self._container_id)
             member = _Member(container_id, group, self._effects)
-            # The member serves as the task's command: `TaskLife` calls its `signal` and `prober`.
+            # `TaskLife` needs an object with the methods `signal` and `prober` for the task's container. The member
+            # provides them.
             member.life = TaskLife(
                 task, self._clock, member, self._reports.report, has_killing_state=supports_killing_state
             )
@@ -198,7 +202,7 @@ class DefaultExecutor:
     def _finish_group_launch(self, group: _Group) -> None:
         """Once every launch in a group has finished, report the tasks as started.
 
-        If any launch failed, the other tasks are killed instead.
+        If any launch failed, kill the group's other tasks instead.
         """
         if not all(member.is_settled for member in group.members):
             return
@@ -209,7 +213,8 @@ class DefaultExecutor:
             if member.problem is not None:
                 member.life.on_start_failed(member.problem, Reason.REASON_CONTAINER_LAUNCH_FAILED)
                 continue
-            # A task that is killed before `on_started` gets SIGTERM from that call, and is never reported as running.
+            # The order matters. If `kill` comes first, `on_started` sends SIGTERM instead of reporting the task as
+            # running.
             if failed:
                 member.life.kill(member.life.grace_seconds)
             member.life.on_started(ContainerStatus(container_id=member.container_id))
@@ -231,6 +236,8 @@ class DefaultExecutor:
 
     def _shut_down(self) -> None:
         self._shutting_down = True
+        # The agent kills this executor when the shutdown grace period ends. Leave a margin to kill the tasks before
+        # that.
         max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
         for member in self._members.values():
             member.group.is_ending = True

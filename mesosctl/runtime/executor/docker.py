@@ -1,11 +1,11 @@
 """mesos-docker-executor: runs one task in a Docker container.
 
-It is the command executor (`command_core`), with a container in place of the task's process. The same program also runs
-a framework's own executor in a container. In that case it only starts the container, waits for it, and exits with its
-status.
+This is the command executor (see `command_core`), with a container in place of the task's process. The same program can
+also run a framework's own ("custom") executor in a container. It then only starts the container, waits for it, and
+exits with the container's exit status.
 
-`place` (a `ContainerPlace`) has the settings that the agent chose for the container, such as its name, sandbox and
-limits. The agent passes them in an environment variable.
+The agent chooses settings for the container, such as its name, sandbox and limits, and passes them in an environment
+variable. They are decoded into a `ContainerPlace`, which is called `place` below.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class DockerProcess:
         self.container = DockerContainer(Engine(place.socket), place)
 
     def start(self, task: TaskInfo) -> None:
-        """Begin to start the container. The executor is told the result later.
+        """Start the container in the background. The `CommandExecutor` is told the result later.
 
         Raises ValueError if the task asks for a container that cannot be created.
         """
@@ -65,6 +65,7 @@ class DockerProcess:
         self._spawn(self._stop() if number == SIGTERM else self._kill())
 
     async def _run(self, request: Json, secrets: set[str]) -> None:
+        """Run the container until it exits. `secret_names` has the names of its secret environment variables."""
         try:
             ended = await self.container.run(
                 request,
@@ -72,8 +73,8 @@ class DockerProcess:
                 secrets,
             )
         except EngineError as error:
-            # An error without an HTTP status means that the engine stopped answering, instead of refusing the call. It
-            # may have started the container before that.
+            # An error without an HTTP status means that the engine stopped answering, and did not refuse the call. So
+            # the engine may have started the container.
             self._executor.on_failed(str(error), may_have_started=not error.status)
         else:
             self._executor.on_exited(ended.status, ended.message, ended.reason)
@@ -84,7 +85,8 @@ class DockerProcess:
             await self.container.stop(self._executor.on_stop_signal_delivered)
         except EngineError as error:
             log(str(error))
-            # The engine has refused the stop signal, so only SIGKILL is left.
+            # The engine has refused the stop signal. Start the grace period anyway, so that SIGKILL follows when it
+            # ends.
             self._executor.on_stop_signal_delivered()
 
     async def _kill(self) -> None:
@@ -101,15 +103,15 @@ def build_task_request(place: ContainerPlace, task: TaskInfo) -> Json:
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
     request = create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
 
-    # The engine may stop the container by itself, for example when it restarts without live-restore. The engine should
-    # then allow the task's grace period too.
+    # The engine may stop the container by itself, for example when the engine restarts without live-restore. Make the
+    # engine wait for the task's grace period in that case, if that is longer than Docker's default.
     if (grace := grace_seconds(task.kill_policy)) > _DEFAULT_STOP_TIMEOUT_SECONDS:
         request.setdefault("StopTimeout", math.ceil(grace))
     return request
 
 
 class DockerProgram(CommandProgram):
-    """The program of a command executor, with a container instead of a process."""
+    """Connects a `CommandExecutor` to the agent, and to a container instead of a process."""
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
@@ -158,7 +160,7 @@ def _read_place(environment: Mapping[str, str]) -> ContainerPlace:
 def main() -> None:
     """Run the task or the custom executor that the environment describes.
 
-    The exit status is that of the custom executor, or 0 after a task.
+    With a custom executor, this process exits with that executor's status. With a task, it exits with 0.
     """
     environment = dict(os.environ)
     if CUSTOM_EXECUTOR_VARIABLE not in environment:

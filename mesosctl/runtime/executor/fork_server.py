@@ -1,10 +1,11 @@
 """The fork server: a helper process of the agent that imports the executor code once, and forks each new executor.
 
-Starting Python and importing the modules would take ten times longer than the rest of a short task. The agent sends
-each `SpawnRequest` over a SOCK_SEQPACKET socket on standard input, and gets `Spawned` and later `Exited` in return.
+Starting Python and importing the modules would take ten times longer than the rest of a short task. The fork server's
+standard input is a SOCK_SEQPACKET socket to the agent. The agent sends a `SpawnRequest` for each executor. The fork
+server answers with `Spawned`, and later with `Exited`.
 
-The fork server is also the executors' subreaper: it inherits and kills the processes that they leave behind. When the
-agent exits, the executors keep running, so the fork server stays until the last of them has exited.
+The fork server is also a subreaper. So it inherits the processes that an executor leaves behind, and kills them. When
+the agent exits, the executors keep running, and the fork server stays until the last executor has exited.
 """
 
 from __future__ import annotations
@@ -51,23 +52,27 @@ from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 GC_THRESHOLD = 10_000
 """The number of new objects after which Python collects garbage.
 
-An executor creates fewer than this before its task runs. A collection would write to memory pages that the forked
-processes share.
+The number is so high that an executor starts its task without any collection. A collection would write to the memory
+pages that the executor shares with the fork server, and so force copies of them.
 """
 _STILL_RUNNING = (0, 0)
 """The result of `waitpid` for a child that is still running."""
 _KILL_PASSES = 20
-"""How often leftover processes are listed and killed. One may fork while the others are being killed."""
-WARM_UP_AT_REQUEST = 4
-"""The warm-up (see `warm_up`) runs just before the executor with this number is forked.
+"""How many times leftover processes are listed and killed.
 
-It only pays off for that many executors or more, and many agents, in tests and on small hosts, run fewer.
+A single pass is not enough, because a process may fork while the others are being killed.
+"""
+WARM_UP_AT_REQUEST = 4
+"""The number of the request before which the fork server warms up.
+
+The warm-up runs the executor code a few times, so that Python optimizes it before further executors are forked. That
+pays off only with this many executors or more. Many agents, in tests and on small hosts, run fewer.
 """
 _VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, EXECUTOR_KIND_VARIABLE, DOCKER_SETTINGS_VARIABLE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
 
-They select the fetcher, the default executor and the Docker executor. The command executor does not need `os.environ`,
-because it gets its environment as an argument.
+The variables select the fetcher, the default executor and the Docker executor, respectively. The command executor does
+not need `os.environ`, because it gets its environment as an argument.
 """
 
 
@@ -77,9 +82,9 @@ class _Child(msgspec.Struct, frozen=True, gc=False):
     container_id: str
     directory: str
     is_foreign: bool
-    """Whether it is a framework's own executor, and not a built-in one.
+    """Whether this is a framework's own executor, and not a built-in executor.
 
-    The orphans of such an executor become children of the fork server even while the executor runs. The command
+    The orphans of such an executor become children of the fork server even while the executor still runs. The command
     executor, by contrast, adopts its task's orphans itself.
     """
 
@@ -109,20 +114,21 @@ def main() -> None:
 def _reap_remaining_executors(agent: socket.socket, children: dict[int, _Child]) -> None:
     """After the agent has exited, wait for the remaining executors and clean up after each.
 
-    stdout and stderr are redirected first, so that this process does not keep the agent's output open.
+    The fork server has inherited the agent's stdout and stderr. It first redirects both to /dev/null, so that it does
+    not keep the agent's output open.
     """
     agent.close()
     signal.set_wakeup_fd(-1)
     for descriptor in (1, 2):
         os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
     while children:
-        # Wait until a child has exited, but leave it to `_reap`.
+        # Wait until a child has exited, but let `_reap` collect it.
         os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
         _reap(agent, children)
 
 
 def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
-    """Fork an executor for each request, and reap those that exit. Return when the agent closes the socket."""
+    """Fork an executor for each request, and reap the executors that exit. Return when the agent closes the socket."""
     adopt_orphans()
 
     # SIGCHLD writes to this socket pair, so that one poll waits for both requests and exits.
@@ -164,10 +170,10 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
 
 
 def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
-    """Reap all children that have exited, and report the executors among them to the agent.
+    """Reap all children that have exited, and tell the agent about each child that was an executor.
 
-    An executor's leftover processes are killed before it is reaped. Until then its pid, which is also the id of its
-    session, cannot be reused.
+    An executor's leftover processes are killed before the executor is reaped. They are recognised partly by their
+    session id, which is the executor's pid. That pid cannot be reused as long as the executor is not reaped.
     """
     while children_of_self():
         ended = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
@@ -183,11 +189,11 @@ def _reap(agent: socket.socket, children: dict[int, _Child]) -> None:
 def _kill_leftovers(executor_pid: int, children: dict[int, _Child]) -> None:
     """Kill the processes that an exited executor has left behind.
 
-    They are this process's adopted children and their descendants, so only those are searched. Reading all of the
-    host's processes for each of hundreds of executors that exit together would take minutes.
+    The fork server has adopted these processes, so it searches only its own children and their descendants. Hundreds of
+    executors may exit together, and scanning all of the host's processes for each would take minutes.
     """
     for _ in range(_KILL_PASSES):
-        # Orphans are the children that are not executors. `waitpid` also reaps those of them that have exited.
+        # Any child that is not an executor is an adopted orphan. `waitpid` also reaps an orphan that has exited.
         orphans = [
             pid for pid in children_of_self().difference(children) if os.waitpid(pid, os.WNOHANG) == _STILL_RUNNING
         ]
@@ -204,7 +210,10 @@ def _kill_leftovers(executor_pid: int, children: dict[int, _Child]) -> None:
 
 
 def _belongs_to(pid: int, executor_pid: int, directory: str) -> bool:
-    """Return whether a process is in an executor's session, or has its sandbox `directory`."""
+    """Return whether a process belongs to an executor.
+
+    It does if it is in the executor's session, or if its environment names `directory`, the executor's sandbox.
+    """
     try:
         return os.getsid(pid) == executor_pid or sandbox_of(pid) == directory
     except OSError:
@@ -212,15 +221,18 @@ def _belongs_to(pid: int, executor_pid: int, directory: str) -> bool:
 
 
 def _send_to_agent(agent: socket.socket, message: Spawned | Exited) -> None:
-    with suppress(OSError):  # the agent is gone, as the next receive will show
+    # A failure means that the agent is gone. The next attempt to receive a request will notice that.
+    with suppress(OSError):
         agent.send(msgspec.json.encode(message))
 
 
 def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> NoReturn:
-    """In the forked child: set up the process for a request, run it, and exit.
+    """In the forked child: set up the process for a request, run the requested program, and exit.
 
-    The child gets its own session, works in the sandbox, and writes its output there. It then executes the request's
-    command, which is a framework's own executor, or runs the fetcher or a built-in executor in this interpreter.
+    The child gets its own session, changes into the sandbox, and redirects its output to files there.
+    `apply_preparation` then isolates the child, for example in control groups. If the request has a command, that is a
+    framework's own executor, and the child executes it. Otherwise the child runs the fetcher or a built-in executor in
+    this interpreter.
     """
     status = 1
     try:
@@ -243,11 +255,11 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
             become_user(request.user)
             os.execve(*request.command, request.environment)
 
-        # Replace `os.environ` only if necessary: that would add a tenth to the cost of a command executor.
+        # Replace `os.environ` only if necessary, because doing so would make a command executor a tenth more expensive.
         if not request.environment.keys().isdisjoint(_VARIABLES_READ_FROM_OS_ENVIRON):
             os.environ.clear()
             os.environ.update(request.environment)
-        # The variable `PLAN` lists the URIs to download into the sandbox.
+        # The variable `PLAN` selects the fetcher, and lists the URIs to download into the sandbox.
         if PLAN in request.environment:
             # Imported only here, so that its dependencies are loaded only when there is something to fetch.
             from mesosctl.runtime.fetcher import program as fetcher

@@ -18,9 +18,9 @@ from mesosctl.runtime.process.spawn import DOCKER_SETTINGS_VARIABLE, EXECUTOR_KI
 
 async def _run(environment: Mapping[str, str]) -> None:
     program = CommandProgram(environment)
-    # Become the subreaper of the task's processes. The constructor must not do that, because the fork server (the
-    # helper from which the agent forks executors) also creates a CommandProgram when it warms up. That program would
-    # mistake the fork server's other children, which are executors, for its task's orphans.
+    # Become the subreaper of the task's processes. This must not happen in the constructor. The fork server, the
+    # agent's helper that forks the executors, also creates a CommandProgram when it warms up. As a subreaper, that
+    # CommandProgram would mistake the running executors for orphans of its task.
     program.adopt_orphans()
     await program.run()
 
@@ -28,9 +28,9 @@ async def _run(environment: Mapping[str, str]) -> None:
 def main(environment: Mapping[str, str] = os.environ) -> None:
     """Run the executor that `environment` selects, until its tasks have ended.
 
-    The variable `DOCKER_SETTINGS_VARIABLE` selects the Docker executor, and `EXECUTOR_KIND_VARIABLE` the default
-    executor. Both of these read `os.environ`, which must then have the same content as `environment`. Only the command
-    executor uses `environment` itself.
+    The variable `DOCKER_SETTINGS_VARIABLE` selects the Docker executor, and `EXECUTOR_KIND_VARIABLE` selects the
+    default executor. These two executors read `os.environ` directly, so the caller must give it the same content as
+    `environment`. Only the command executor uses the argument `environment`.
     """
     try:
         if DOCKER_SETTINGS_VARIABLE in environment:

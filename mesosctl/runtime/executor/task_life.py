@@ -1,11 +1,11 @@
 """The state machine of one task inside its executor, and the delivery of the task's status updates to the agent.
 
 The executor tells `TaskLife` what happens to the task's command, and `TaskLife` decides which signals to send and which
-statuses to report. It follows Apache Mesos' executors (src/launcher/executor.cpp, default_executor.cpp): a task is
-STARTING when it arrives, and RUNNING once its command runs. A kill sends SIGTERM, and SIGKILL after a grace period. The
-task then counts as killed even if its command exits with 0.
+statuses to report. The rules follow Apache Mesos' executors (src/launcher/executor.cpp, default_executor.cpp). A task
+is STARTING when it arrives, and RUNNING once its command runs. A kill sends SIGTERM, and then SIGKILL after a grace
+period. The task then counts as killed even if its command exits with 0.
 
-`Reports` keeps each status until the agent acknowledges it, and sends the unacknowledged ones again whenever the
+`Reports` keeps each status until the agent acknowledges it, and resends the unacknowledged statuses whenever the
 executor subscribes. Both classes are synchronous and do no I/O.
 """
 
@@ -41,7 +41,7 @@ class TaskCommand(Protocol):
     """The running command of the task."""
 
     def signal(self, number: int) -> None:
-        """Send a signal to its processes."""
+        """Send a signal to the command's processes."""
 
     def prober(self) -> CheckProber:
         """Return the object that runs the task's checks and health checks."""
@@ -77,7 +77,8 @@ class TaskLife:
         self._is_running = False
         self._container_status: ContainerStatus | None = None
 
-        # When the task was told to stop or, later, when the stop signal reached it. None until it is killed.
+        # When the grace period began; None until the task is killed. This is first the time of the kill request, and is
+        # moved to the time of delivery if SIGTERM is delivered later.
         self._grace_started_at: float | None = None
         self._kill_grace = 0.0
         """The grace period of the latest kill, in seconds."""
@@ -93,9 +94,9 @@ class TaskLife:
         self._last_status: TaskStatus
         """The status that was reported last."""
         self._fatal_health_failure: str | None = None
-        """The last failure of the health check, if the task is being killed because that check failed too often."""
+        """If the task is being killed because its health check failed too often, the message of the last failure."""
         self._exceeded_grace: float | None = None
-        """The grace period in seconds, if the command was still running when it ran out."""
+        """If the command outlived its grace period and got SIGKILL, the length of that period in seconds."""
 
         self._report_state(TaskState.TASK_STARTING)
 
@@ -115,7 +116,7 @@ class TaskLife:
         """Report TASK_RUNNING now that the command runs, and start the task's time limit and checks.
 
         If the task was killed while it was starting, send SIGTERM instead. `container_status` is added to all statuses
-        from now on. `data` and `labels` are added only to this one.
+        from now on. `data` and `labels` are added only to the TASK_RUNNING status.
         """
         self._is_running = True
         self._container_status = container_status
@@ -135,7 +136,7 @@ class TaskLife:
         self.on_lost(f"Failed to run the command: {problem}", reason)
 
     def on_lost(self, message: str, reason: TaskStatus.Reason | None = None) -> None:
-        """Report the task's final status when its command is not running and there is no exit status."""
+        """Report the task's final status if there is no exit status, for example because the command never started."""
         self._mark_ended()
         self._report_state(TaskState.TASK_KILLED if self.is_killed else TaskState.TASK_FAILED, message, reason)
 
@@ -145,7 +146,8 @@ class TaskLife:
         This does not wait for the command to exit. It does nothing if the task has ended already.
         """
         if self.is_alive:
-            with suppress(Exception):  # signalling may be what has failed
+            # The crash may have come from sending a signal, so sending this signal may fail too.
+            with suppress(Exception):
                 self._command.signal(signal.SIGKILL)
             self.on_lost(message, Reason.REASON_EXECUTOR_TERMINATED)
 
@@ -179,7 +181,7 @@ class TaskLife:
     def kill(self, grace_seconds: float) -> None:
         """Stop the task with SIGTERM, and with SIGKILL `grace_seconds` later.
 
-        SIGTERM is sent only once. A repeated call only replaces the grace period, and so moves the time of the SIGKILL.
+        SIGTERM is sent only once. A repeated call only replaces the grace period, which moves the time of the SIGKILL.
         """
         if not self.is_alive:
             return
@@ -196,9 +198,10 @@ class TaskLife:
         self._schedule_sigkill()
 
     def stop_signal_pending(self) -> None:
-        """Suspend the grace period until `stop_signal_delivered` is called.
+        """Suspend the grace period until `on_stop_signal_delivered` is called.
 
-        Some executors send SIGTERM through the agent or the Docker engine, which may be unavailable for a while.
+        Some executors send SIGTERM through the agent or the Docker engine, which may be unavailable for a while. The
+        task should still get its full grace period.
         """
         self._is_signal_pending = True
         self._schedule_sigkill()
@@ -210,7 +213,7 @@ class TaskLife:
         self._schedule_sigkill()
 
     def _schedule_sigkill(self) -> None:
-        """Cancel the timer for SIGKILL, and set a new one unless the SIGTERM is still waiting to be delivered."""
+        """Replace the timer for SIGKILL. While SIGTERM is still waiting to be delivered, only cancel the timer."""
         if self._sigkill_timer:
             self._sigkill_timer.cancel()
         if self.is_alive and self._grace_started_at is not None and not self._is_signal_pending:
@@ -226,7 +229,7 @@ class TaskLife:
     def agent_lost(self) -> None:
         """Pause the checks while the agent is unreachable.
 
-        Nobody would receive their results, and some checks need the agent.
+        Nobody would receive the results of the checks, and some checks need the agent to run.
         """
         self._stop_checks()
 
@@ -303,7 +306,10 @@ class TaskLife:
     def _report_check_result(
         self, reason: TaskStatus.Reason, **changed_fields: bool | str | CheckStatusInfo | None
     ) -> None:
-        """Report the last status again with the new result of a check, so that it keeps the results of other checks."""
+        """Report the new result of a check.
+
+        The update is a copy of the last status with `changed_fields` replaced, so the results of other checks are kept.
+        """
         self._last_status = replace(self._last_status, reason=reason, **changed_fields)
         self._report(self._last_status)
 
@@ -372,8 +378,8 @@ class Reports:
     def make_subscribe_call(self, tasks: Iterable[TaskInfo]) -> Call:
         """Return the SUBSCRIBE call, for the first connection or for a reconnection.
 
-        `tasks` are all tasks that this executor has received. The call lists those of which no status has been
-        acknowledged, and contains all unacknowledged updates.
+        `tasks` are all tasks that this executor has received. The call lists each task for which the agent has not
+        acknowledged any status yet. The call also contains all unacknowledged updates.
         """
         unacknowledged_tasks = tuple(task for task in tasks if task.task_id.value not in self._acknowledged_task_ids)
         self._uuids_in_subscription = frozenset(self._unacknowledged)
@@ -383,7 +389,8 @@ class Reports:
     def on_subscribed(self) -> None:
         """Resend the statuses that were reported while the SUBSCRIBE call was under way.
 
-        They may have reached the agent before it had accepted the subscription.
+        The SUBSCRIBE call did not contain these statuses. And if they arrived before the subscription was accepted, the
+        agent may have dropped them.
         """
         for status_uuid, update in self._unacknowledged.items():
             if status_uuid not in self._uuids_in_subscription:
@@ -402,6 +409,6 @@ class Reports:
 
 
 def has_killing_state(framework: FrameworkInfo | None) -> bool:
-    """Check whether a framework supports TASK_KILLING."""
+    """Return whether a framework supports TASK_KILLING."""
     killing = FrameworkInfo.Capability.Type.TASK_KILLING_STATE
     return framework is not None and any(capability.type is killing for capability in framework.capabilities)

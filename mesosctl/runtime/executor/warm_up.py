@@ -1,8 +1,8 @@
 """Warms up the fork server by running a few throwaway executors in it, against a fake agent.
 
-The fork server is the process from which the agent forks its executors. Python optimizes a function's code after a few
-calls. If that has not happened in the fork server, it happens in each child, which then needs its own copy of every
-page of memory that the optimization writes to.
+The fork server is the process from which the agent forks its executors. Python optimizes a function's bytecode in place
+after a few calls. Without the warm-up, each forked executor would do that by itself. It would then need its own copy of
+every memory page with optimized code, instead of sharing the fork server's pages.
 """
 
 from __future__ import annotations
@@ -62,14 +62,17 @@ async def run_one_executor() -> list[TaskState | None]:
 
 
 class _FakeAgent(AgentEndpoint, frozen=True):
-    """An agent behind a socket pair that launches one task on an executor, and acknowledges the task's statuses."""
+    """A fake agent, which the executor reaches through socket pairs instead of TCP.
+
+    It sends the executor one task, and acknowledges the task's statuses.
+    """
 
     serving: list[asyncio.Task[None]] = msgspec.field(default_factory=list)
     """The asyncio tasks that serve the executor's connections."""
     states: list[TaskState | None] = msgspec.field(default_factory=list)
     """The task states that the executor has reported, in order."""
     streams: list[asyncio.StreamWriter] = msgspec.field(default_factory=list)
-    """The connections on which the executor has subscribed. Events are sent on the first."""
+    """The connections on which the executor has subscribed. Events are sent on the first connection."""
 
     async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         agent_socket, executor_socket = socket.socketpair()
