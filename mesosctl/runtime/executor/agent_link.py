@@ -127,7 +127,7 @@ class AgentLink:
         for task in tasks:
             task.cancel()
 
-    async def serve_or_fail(self, executor: ExecutorCore, crashed: Callable[[str], list[Call]]) -> None:
+    async def serve_or_fail(self, executor: ExecutorCore, on_crashed: Callable[[str], list[Call]]) -> None:
         """Like `serve`, but also handle unexpected exceptions.
 
         This replaces the event loop's exception handler, so use it only in a program that owns the loop.
@@ -156,7 +156,7 @@ class AgentLink:
         connection = AgentConnection(self.endpoint)
         with suppress(OSError, EOFError, CallRefusedError, ValueError):
             async with asyncio.timeout(_LAST_CALLS_SECONDS):
-                for call in crashed(message):
+                for call in on_crashed(message):
                     await connection.call(encode(call))
         raise RuntimeError(message) from errors[0]
 

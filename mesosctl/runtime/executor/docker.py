@@ -64,13 +64,13 @@ class DockerProcess:
     def signal(self, number: int) -> None:
         self._spawn(self._stop() if number == SIGTERM else self._kill())
 
-    async def _run(self, request: Json, secrets: set[str]) -> None:
+    async def _run(self, request: Json, secret_names: set[str]) -> None:
         """Run the container until it exits. `secret_names` has the names of its secret environment variables."""
         try:
             ended = await self.container.run(
                 request,
                 lambda report: self._executor.on_started(report.container_status, report.data, report.labels),
-                secrets,
+                secret_names,
             )
         except EngineError as error:
             # An error without an HTTP status means that the engine stopped answering, and did not refuse the call. So
