@@ -1,7 +1,8 @@
 """Describes an HAProxy backend, and chooses the tasks that get its traffic.
 
 Each backend serves one route, which is one published port of a Marathon app. The app's tasks are the route's upstreams.
-The ingress and the service for DNS names and virtual IPs both use this module.
+Two services use this module: the ingress, which routes requests from outside the cluster, and the service for DNS names
+and virtual IPs.
 """
 
 from __future__ import annotations
@@ -11,13 +12,14 @@ from typing import NamedTuple
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 ServerSlot = tuple[str, int] | None
-"""The host and port of the task in one of a backend's `server` lines, or None if the slot is free."""
+"""The host and port of the task in one `server` line of a backend, or None if that line is unused."""
 
 
 class ProxyBackend(NamedTuple):
     """A route and the tasks that serve it.
 
-    The tasks occupy a fixed number of server slots, which HAProxy's runtime API can fill and empty without a reload.
+    The backend has a fixed number of `server` lines, called slots. HAProxy's runtime API can put a task into a slot, or
+    take it out, without a reload.
     """
 
     route: IngressRoute
@@ -41,12 +43,12 @@ def backend_name(route: IngressRoute) -> str:
 def select_upstreams(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
     """Return the tasks that should get requests. `in_use` has the ids of the tasks that get requests now.
 
-    A task qualifies if it is ready. It also qualifies if it is already in use and its state is "unknown", which means
-    that a new Marathon leader has not checked its health yet.
+    A task qualifies if it is ready. A task that is in use also qualifies while its state is "unknown", which means that
+    a new Marathon leader has not checked its health yet.
 
-    If no task qualifies, all unreachable tasks are returned, even those not in use. The master loses contact with
-    agents one after another, and each loss takes a task out of use. Returning only the tasks in use would therefore
-    send an app's whole load to the task that was lost last.
+    If no task qualifies, the last resort is the unreachable tasks. The Mesos master has lost contact with their agents,
+    but they may well still be running. All of them are returned, not just those in use. The master loses agents one
+    after another, so only the task that was lost last would still be in use, and it would get the app's whole load.
     """
     serving: list[Upstream] = []
     for upstream in upstreams:

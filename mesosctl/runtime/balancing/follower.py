@@ -1,11 +1,12 @@
-"""Long-polls an endpoint of Marathon, and fails over to another Marathon server when the one in use stops answering.
+"""Long-polls an endpoint of Marathon, and switches to another Marathon server if the current one stops answering.
 
 The ingress and the service for DNS names subclass `MarathonFollower` to learn about changes of apps and tasks. Each
-answer has a digest, which the next request sends back so that Marathon waits until something has changed.
+answer has a digest. The next request sends that digest back, and Marathon then delays its answer until something has
+changed.
 
-A Marathon leader that hangs does not close its connections, so it looks just like a slow one. While an answer is
-overdue, the follower therefore asks the other servers who the leader is. These servers delay their reply until there is
-a leader that responds.
+One Marathon server is the leader, and the others forward requests to it. A leader that hangs does not close its
+connections, so a client cannot tell it from a slow leader. While an answer is overdue, the follower therefore asks the
+other servers who the leader is. Those servers delay their reply until there is a leader that responds.
 """
 
 from __future__ import annotations
@@ -55,7 +56,7 @@ class MarathonConnection(NamedTuple):
 
 
 class _NewLeaderError(Exception):
-    """The Marathon server in use does not answer, and the one at `url` reports a new leader."""
+    """The current Marathon server does not answer, and another server, at `url`, reports a new leader."""
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -65,16 +66,19 @@ class MarathonFollower(ABC):
     """The base class for polling one endpoint of Marathon. A subclass implements `_poll`."""
 
     def __init__(self, access: Callable[[], MarathonAccess], what: str, retry_seconds: float) -> None:
-        """`access` returns the current settings. `what` is the word for the polled data in log messages."""
+        """`access` is a function that returns the current settings.
+
+        `what` names the polled data in log messages, for example "routes". `retry_seconds` is the pause after an error.
+        """
         self._get_settings = access
         self._data_name = what
         self._retry_seconds = retry_seconds
         self.trouble = "no answer from Marathon yet"
-        """Why the last answer may be out of date. Empty if nothing is wrong."""
+        """A message that says why the last answer may be out of date. Empty if nothing is wrong."""
         self.connection: MarathonConnection | None = None
         """The connection to the Marathon server in use, or None while there is none."""
         self._leader: str | None = None
-        """The Marathon leader that produced the last answer, possibly through another server."""
+        """The Marathon leader that produced the last answer. Another server may have forwarded that answer."""
         self._is_failing = False
 
     async def follow(self) -> None:
@@ -97,9 +101,10 @@ class MarathonFollower(ABC):
 
     @abstractmethod
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        """Wait for an answer that differs from the one with `digest`, process it, and return its digest.
+        """Wait for the next answer, process it, and return its digest.
 
-        `digest` is empty for the first request. The call is cancelled if a new leader is found meanwhile.
+        `digest` is the digest of the previous answer, and is empty for the first request. The call is cancelled if a
+        new leader is found meanwhile.
         """
 
     async def _fetch_next_answer(
@@ -119,7 +124,7 @@ class MarathonFollower(ABC):
             self.connection = MarathonConnection(session, url)
             try:
                 digest = ""
-                # Changed settings are a new object.
+                # When the settings change, they are replaced by a new object, so comparing identity is enough.
                 while access is self._get_settings():
                     digest = await self._poll_or_detect_failover(session, url, digest, others)
                     self._is_failing = False
@@ -129,9 +134,10 @@ class MarathonFollower(ABC):
     async def _poll_or_detect_failover(
         self, session: aiohttp.ClientSession, url: str, digest: str, others: list[str]
     ) -> str:
-        """Run `_poll` once and return the new digest, while watching the servers `others` for a new leader.
+        """Run `_poll` once and return the new digest. Meanwhile, watch the other servers for a new leader.
 
-        Raises _NewLeaderError if one of them reports a new leader first. Errors of `_poll` are passed on.
+        Raises _NewLeaderError if one of `other_urls` reports a new leader before the poll is answered. Errors of
+        `_poll` are passed on.
         """
         overdue_after = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
         poll = asyncio.create_task(self._poll(session, url, digest))
@@ -154,7 +160,7 @@ class MarathonFollower(ABC):
         raise _NewLeaderError(leader_watches[watch])
 
     async def _wait_for_new_leader(self, session: aiohttp.ClientSession, url: str, delay: float) -> str:
-        """Wait `delay` seconds, then keep asking the server at `url` who leads. Return the first leader that is new."""
+        """After `delay` seconds, keep asking the server at `url` who leads. Return as soon as it names a new leader."""
         pause = delay
         while True:
             await asyncio.sleep(pause)
@@ -165,8 +171,8 @@ class MarathonFollower(ABC):
                 if leader not in (None, self._leader):
                     return leader
                 if response.status < 500:
-                    # The leader is only slow. Ask less often, because frequent requests from every host would add to
-                    # its load.
+                    # The leader has not changed, and is merely slow. Ask less often, because frequent requests from
+                    # every host would add to its load.
                     pause = NEXT_ANSWER_SECONDS
 
     def _create_session(self, access: MarathonAccess) -> aiohttp.ClientSession:
@@ -179,7 +185,10 @@ class MarathonFollower(ABC):
     async def _note_leader(
         self, session: aiohttp.ClientSession, context: object, request: aiohttp.TraceRequestEndParams
     ) -> None:
-        """Remember the leader that a poll's response header reports. aiohttp calls this after every request."""
+        """Remember the leader that is named in a response's header. aiohttp calls this after every request.
+
+        Answers from `/v2/leader` are ignored, because `_wait_for_new_leader` compares them with the remembered leader.
+        """
         if not request.url.path.endswith("/v2/leader"):
             self._leader = request.response.headers.get(_LEADER_HEADER, self._leader)
 

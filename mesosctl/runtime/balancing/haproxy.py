@@ -1,8 +1,8 @@
 """Starts, reloads, controls and stops an HAProxy process, for the ingress and for virtual IPs.
 
-HAProxy runs in master-worker mode. On a reload, the master hands the listening sockets to a new worker, while the old
-worker finishes its open connections. This module talks to the master and to the current worker through two Unix sockets
-in the run directory.
+HAProxy runs in master-worker mode, and "master" in this file means HAProxy's master process. On a reload, the master
+hands the listening sockets to a new worker, while the old worker finishes its open connections. This module talks to
+the master and to the current worker through two Unix sockets in the directory `run_dir`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ STOP_SECONDS = 20
 _MASTER, _WORKER = "master.sock", "worker.sock"
 _POLL_SECONDS = 0.02
 _PROBE_SECONDS = 1.0
-"""The timeout for probing a new worker. One that fails to start may never answer a connection to its socket."""
+"""The timeout for probing a new worker. A worker that fails to start may never answer on its socket."""
 _MAX_DESCRIPTORS = 2**20
 _COMMANDS_PER_LINE = 20
 _NOT_LOADED = "HAProxy did not load its configuration; its messages are in the log"
@@ -50,14 +50,15 @@ class _Processes(NamedTuple):
     reloads: int
     """How many reloads the master has begun."""
     workers: list[int]
-    """The pids of all workers, including old ones and one that is still starting."""
+    """The pids of all workers. This includes old workers, and a new worker that is still starting."""
 
 
 def render_connection_limit() -> str:
     """Return the lines for HAProxy's `global` section that set `maxconn` from the limit on open files.
 
-    By default, HAProxy reserves a descriptor for the health check of every `server` line, although few checks run at a
-    time. With more apps, it would then allow fewer connections, and finally refuse to start.
+    Without these lines, HAProxy reserves a file descriptor for the health check of every `server` line, although only a
+    few checks run at a time. As the number of apps grew, HAProxy would allow fewer and fewer connections, and would
+    finally refuse to start.
     """
     _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     descriptors = min(hard_limit, _MAX_DESCRIPTORS)
@@ -120,8 +121,8 @@ class Haproxy:
     async def run_commands(self, commands: Sequence[str]) -> None:
         """Run commands of HAProxy's runtime API in every worker.
 
-        Old workers get them too, because their clients may still send one more request. Raises HaproxyError only if the
-        current worker does not answer or rejects a command.
+        Old workers get the commands too, because a client that is still connected to an old worker may send another
+        request. Raises HaproxyError only if the current worker does not answer, or rejects a command.
         """
         processes = await self._query_processes()
         if not processes or self._current_worker_pid not in processes.workers:
@@ -139,7 +140,7 @@ class Haproxy:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
 
     async def list_down_servers(self) -> set[tuple[str, str]]:
-        """Return (backend name, server name) for each server that is down, including those that stand for no task."""
+        """Return (backend name, server name) for each server that is down. Unused `server` lines count as down."""
         table = await self._send_command(_WORKER, "show servers state") or ""
         return set(_DOWN_SERVER.findall(table))
 
@@ -156,7 +157,7 @@ class Haproxy:
             await self._process.wait()
 
     async def _begin_load(self) -> _Processes:
-        """Start HAProxy, or signal it to reload. Return its reload count and workers from before that."""
+        """Start HAProxy, or signal it to reload. Return the reload count and the workers that it had before."""
         if not self._process:
             # -W selects master-worker mode, and -S opens the master's socket.
             master = f"{self._folder}/{_MASTER},mode,600"
@@ -169,11 +170,11 @@ class Haproxy:
     async def _wait_for_new_worker(self, before: _Processes) -> int:
         """Wait until a worker that is not in `before` is serving, and return its pid.
 
-        Being listed by the master is not enough. From HAProxy 3.1 on, the master lists a worker before the worker has
-        read the configuration, and ignores signals during that time. So the worker itself must answer.
+        It is not enough that the master lists the new worker. From HAProxy 3.1 on, the master lists a worker that has
+        not read the configuration yet, and the master ignores signals until then. So the worker itself must answer.
 
-        Raises HaproxyError if the reload failed. HAProxy 2.4 does not count failed reloads, so a failure is recognized
-        in a way that works in every version: the reload count has gone up, but there is no new worker.
+        Raises HaproxyError if the reload has failed. That is the case if the reload count has gone up but there is no
+        new worker. The master's count of failed reloads is not used, because HAProxy 2.4 lacks it.
         """
         while True:
             await asyncio.sleep(_POLL_SECONDS)
@@ -182,7 +183,8 @@ class Haproxy:
             if not new_workers and processes.reloads > before.reloads:
                 raise HaproxyError(_NOT_LOADED)
 
-            # Ask the worker's own socket who answers there, and then check that the master can reach that worker too.
+            # Find out which worker answers on the worker socket. If it is a new worker, check that the master can
+            # forward commands to it too.
             worker = _parse_pid(await self._send_command(_WORKER, "show info", _PROBE_SECONDS)) if new_workers else None
             if worker in new_workers:
                 info_through_master = await self._send_command(_MASTER, f"@!{worker} show info")

@@ -1,9 +1,9 @@
-"""Resolves the host name of a task, as Marathon reports it, to the IP address that load balancers and DNS should use.
+"""Resolves the name of a task's host to the IP address that load balancers and DNS should use.
 
-The ingress and the service for DNS names need this because Debian resolves a host's own name to 127.0.1.1, often in
-addition to its real address. Tasks behave differently on that loopback address. Docker's proxy accepts every connection
-to it, even if nothing listens in the container. A program that binds only the real address refuses every connection to
-it. So the real address is preferred.
+A plain lookup is not enough, because Debian resolves a host's own name to 127.0.1.1, often in addition to its real
+address. That loopback address gives wrong results in two ways. Docker's proxy accepts every connection to it, even if
+nothing listens in the container. And a program that binds only the real address cannot be reached through it. So the
+real address is preferred.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ class HostAddresses(NamedTuple):
     IPv4 is preferred to IPv6, because containers on a bridge network have only IPv4.
     """
     loopback: frozenset[str] = frozenset()
-    """The other addresses of the name that are loopback addresses. Only this host's own name has any."""
+    """The loopback addresses of the name, other than `preferred`. This is empty unless the name is this host's own."""
 
 
 async def look_up_host(name: str, own_address: str = "") -> HostAddresses:
@@ -32,10 +32,12 @@ async def look_up_host(name: str, own_address: str = "") -> HostAddresses:
 
 
 def choose_address(resolved: Iterable[str], own_address: str = "") -> HostAddresses:
-    """Choose among the addresses of one name. Raises ValueError if there is none, or if one is not an IP address.
+    """Choose the best of the addresses to which one name has resolved.
 
-    `own_address` is this host's real address. It is used for a name that has only loopback addresses, as happens when
-    /etc/hosts hides the host's entry in DNS.
+    `own_address` is this host's real address. It is used if the name has only loopback addresses. That happens when
+    /etc/hosts maps this host's name to 127.0.1.1, so that DNS is never asked.
+
+    Raises ValueError if `resolved` is empty, or contains something that is not an IP address.
     """
     # Remove the zone of an IPv6 address, such as "%eth0".
     addresses = {ipaddress.ip_address(address.partition("%")[0]) for address in resolved}

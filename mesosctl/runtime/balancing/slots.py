@@ -13,17 +13,17 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _FEWEST_SLOTS = 8
 _MOST_SPARE_SLOTS = 256
-"""A backend grows in advance, for tasks that do not exist yet, only up to this number of slots."""
+"""A backend gets spare slots, for tasks that do not exist yet, only until it has this many slots in total."""
 
 
 def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
-    """Return the slots for a route's current tasks, given the backend's slots so far (`present`).
+    """Return a backend's new slots, given its `old_slots` and the current tasks of its route.
 
     A route is one port of an app, and its upstreams are the app's tasks. A slot holds a task's (host, port), or None if
-    it is free.
+    the slot is free. A task keeps its slot, and new tasks take free slots.
 
-    A task keeps its slot, and new tasks take free ones. The number of slots never shrinks. It is doubled until there is
-    room for twice the app's instances (within a limit), so that a rolling upgrade needs no reload.
+    The number of slots never shrinks. That number is doubled until there is room for twice the app's instances (up to
+    `_MOST_SPARE_SLOTS`), so that a rolling upgrade needs no reload.
     """
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
     needed_size = max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS))
@@ -33,7 +33,8 @@ def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[Se
     if size == len(present) and addresses == set(filter(None, present)):
         return tuple(present)
 
-    # Append the additional slots. Each slot without a current task then takes the next new address, or becomes free.
+    # Go through the old and the added slots. A slot whose task still exists keeps it. Any other slot gets the next new
+    # address, or becomes free when none is left.
     new_addresses = iter(sorted(addresses.difference(present)))
     added_slots = [None] * (size - len(present))
     return tuple(slot if slot in addresses else next(new_addresses, None) for slot in (*present, *added_slots))

@@ -1,7 +1,7 @@
-"""Helpers for the JSON files that the ingress and the service for DNS names keep on their host.
+"""Helpers for the JSON files that two services keep on their host: the ingress, and the service for DNS names.
 
-Each service writes a status file for other programs to read. It also stores Marathon's last answer, which it reads back
-after a restart.
+Each service writes a status file for other programs to read. Each also stores the last answer that it got from
+Marathon, and reads that answer back after a restart.
 """
 
 from __future__ import annotations
@@ -39,7 +39,8 @@ class StatusWriter:
 def read_stored(file: Path, kind: type[T], what: str) -> T | None:
     """Return the content of a file that the service stored earlier, or None if it is missing or unreadable.
 
-    An unreadable file is logged as a warning, in which `what` describes its content.
+    The content is decoded as the type `kind`. An unreadable file causes a warning, which uses `what` to describe the
+    content.
     """
     try:
         return msgspec.json.decode(file.read_bytes(), type=kind)

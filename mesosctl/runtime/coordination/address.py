@@ -32,7 +32,8 @@ class ZooKeeperUrl(msgspec.Struct, frozen=True):
     others: tuple[str, ...] = ()
     """Additional credentials, each as user:password.
 
-    A client authenticates as all of its users at once, and each of them may change the nodes that it creates.
+    A ZooKeeper client can authenticate as several users at once. Any of these users may later change the nodes that the
+    client creates.
     """
 
     @property
@@ -68,8 +69,8 @@ def parse_master(text: str) -> MasterAddress:
 def parse_zookeeper(text: str) -> ZooKeeperUrl:
     """Parse a `zk://` URL. Raises ValueError.
 
-    The rules are those of Mesos. The path begins at the first slash, the credentials end at the last `@` before it, and
-    percent escapes are not decoded.
+    The rules are the same as in Mesos. The path begins at the first slash. The credentials end at the last `@` before
+    that slash. Percent escapes are not decoded.
     """
     if not text.startswith(ZOOKEEPER_SCHEME):
         raise ValueError("Expecting 'zk://' at the beginning of the URL")
@@ -97,7 +98,10 @@ def parse_zookeeper(text: str) -> ZooKeeperUrl:
 
 
 def with_logins(url: ZooKeeperUrl, file: str | None) -> ZooKeeperUrl:
-    """Return the URL with the additional credentials from `file` (`--zk_logins`), if given. Raises ValueError."""
+    """Return the URL with the additional credentials that are listed in `file`. Raises ValueError.
+
+    `file` is the value of the flag `--zk_logins`. If it is None, the URL is returned unchanged.
+    """
     if file is None:
         return url
     if url.credentials is None:

@@ -1,9 +1,10 @@
 """Finds the leading Mesos master, and reports each change of leader.
 
 With a `zk://` address, the leader is looked up in ZooKeeper. Each master that takes part in the election (a candidate)
-has a sequential node `json.info_NUMBER` below the URL's path, which contains its MasterInfo as JSON. The candidate with
-the lowest number leads, and other children of the path are ignored. With a host:port address, that one master is always
-the leader.
+has a sequential node `json.info_NUMBER` below the URL's path. That node contains the master's MasterInfo as JSON. The
+candidate with the lowest number leads, and children with other names are ignored.
+
+With a host:port address, that one master is always the leader.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ async def detect(
 ) -> AsyncGenerator[MasterInfo | None, None]:
     """Yield the leading master, and yield again whenever the leader changes. None means that no leader is known.
 
-    `master` is an address in one of the forms that `coordination.address` describes. For host:port, the leader never
-    changes and its `id` is empty. If ZooKeeper is unreachable for `session_timeout` seconds, None is yielded.
+    `master` is a `zk://` URL, a host:port, or a `file://` URL of a file that contains either. For host:port, the leader
+    never changes and its `id` is empty. If ZooKeeper is unreachable for `session_timeout` seconds, None is yielded.
 
     The iterator never ends. Close it (`contextlib.aclosing`) to end the ZooKeeper session. Raises ValueError for an
     invalid address, and OSError if the address is a file that cannot be read.
@@ -60,9 +61,11 @@ def format_endpoint(master: MasterInfo) -> str:
 
 
 async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> MasterInfo | None:
-    """Return the MasterInfo of the candidate with the lowest number, or None if there is none or it is unreadable.
+    """Return the MasterInfo of the candidate with the lowest number.
 
-    With `watch`, the session calls its callback when the result may have changed.
+    Returns None if there is no candidate, or if that candidate's node cannot be decoded. With `watch`, ZooKeeper
+    notifies the session when the result may have changed, and the session then calls the callback that it was created
+    with.
     """
     while True:
         try:
@@ -87,7 +90,7 @@ async def read_leader(session: ZooKeeperSession, path: str, *, watch: bool) -> M
 
 
 def sort_candidates(names: list[str]) -> list[str]:
-    """Return those of the child nodes `names` that are candidates, in order of their numbers. The first one leads."""
+    """Return the candidates among the node names `names`, sorted by their numbers. The first candidate leads."""
     candidates = [
         name for name in names if name.startswith(CANDIDATE_PREFIX) and name.removeprefix(CANDIDATE_PREFIX).isdecimal()
     ]
@@ -122,8 +125,8 @@ async def _watch_leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGene
                 leader = last_leader
                 loop.call_later(RETRY_SECONDS, changed.set)
 
-            # While the session is connected, the loop sleeps until something changes. So if it was connected in the
-            # previous round, the connection was up until just now.
+            # Update the time of the last connection. If the session was connected in the previous round, it stayed
+            # connected until just now, because losing the connection wakes this loop at once.
             if session.connected or was_connected:
                 last_connected_at = loop.time()
             was_connected = session.connected

@@ -1,19 +1,22 @@
 """Enters a master in the leader election on ZooKeeper, and tracks whether it leads.
 
-Each candidate creates an ephemeral sequential node below a common path. The one with the lowest number leads.
+Each master is a candidate, and creates an ephemeral sequential node below a common path. The candidate whose node has
+the lowest number leads. Several times per session timeout, each candidate "checks" the election by reading the nodes.
 
-A leader that is cut off from ZooKeeper must step down before a successor can be elected. So it holds a lease (see
-`Election.valid`), which it measures with its own clock and which always ends before ZooKeeper can expire the session.
-Each successful check of the election renews the lease, and there are several checks per session timeout. While the
-lease lasts, no other master can take over, even if the connection breaks or this process freezes. The lead passes on
-earlier only if this process exits: a watchdog process (`SessionReleaser`) then closes its session.
+A leader that is cut off from ZooKeeper must step down before a successor can be elected. So the leader holds a lease,
+which each successful check renews. The lease is measured with the master's own clock, and always ends before ZooKeeper
+can expire the session. While the lease lasts, no other master can take over, even if the connection breaks or this
+process freezes. The one exception is that this process exits. A watchdog process (`SessionReleaser`) then closes the
+session, so that a successor is elected at once.
 
-A leader also writes to its node in every check, because a ZooKeeper server that has lost its quorum still answers
-reads. A candidate is in one of three states:
+In every check, a leader also writes to its own node. A read would not prove anything, because a ZooKeeper server that
+has lost its quorum still answers reads.
+
+A candidate is in one of three states:
 
     uncertain    the lease has run out, so no leader is known
     following    another candidate's node is the lowest
-    leading      this session's node is the lowest, and a quorum has accepted a write to it
+    leading      this session's node is the lowest, and a quorum has accepted a write to that node
 """
 
 from __future__ import annotations
@@ -43,12 +46,12 @@ CHECKS_PER_TIMEOUT = 4
 LEASE_FRACTION = 0.85
 """The length of the lease, as a fraction of the session timeout.
 
-It is less than 1 to leave a margin: ZooKeeper's servers report live sessions to ZooKeeper's own leader only about once
-a second, so a session may expire a little earlier than its client expects.
+The fraction is less than 1 because a session may expire a little earlier than its client expects. ZooKeeper's servers
+report live sessions to ZooKeeper's own leader only about once a second.
 """
 RETRY_SECONDS = 0.5
 RECONNECT_SECONDS = 2.0
-"""How long a candidate waits for a connection in order to close its session.
+"""How long a candidate that is shutting down waits for a connection, which it needs to close its session.
 
 This is longer than the longest pause between the session's attempts to connect.
 """
@@ -68,9 +71,9 @@ class Election:
         self.leader: MasterInfo | None = None
         """The leader, as far as it is known."""
         self.leads = False
-        """Whether this master leads. It becomes true at most once, because a master that loses the lead must exit."""
+        """Whether this master leads. A master that loses the lead must exit, so this becomes True at most once."""
         self.changed = asyncio.Event()
-        """Set when `leader` or `leads` changes; the waiter clears it."""
+        """This event is set when `leader` or `leads` changes. Whoever waits for the event must clear it."""
 
         self._check_due = asyncio.Event()
         self.session = ZooKeeperSession(url, session_timeout, self._check_due.set)
@@ -89,7 +92,7 @@ class Election:
 
     @property
     def _check_timeout(self) -> float:
-        """The seconds that a check may take. A leader waits only until its lease ends."""
+        """How many seconds a check may take. A leader waits only until its lease ends."""
         return max(RETRY_SECONDS, self._valid_until - monotonic()) if self.leads else self._session_timeout
 
     async def run(self) -> None:
@@ -101,7 +104,7 @@ class Election:
         self.session.start()
         try:
             while True:
-                # Cleared before the check, so that a change during it causes another one.
+                # Clear the event before the check, so that a change during the check causes another check.
                 self._check_due.clear()
                 pause = self._session_timeout / CHECKS_PER_TIMEOUT
                 # The session has a key (its id and password) only while it is connected.
@@ -123,8 +126,8 @@ class Election:
                         log.warning("Cannot take part in the election: %r", error)
                         pause = min(pause, RETRY_SECONDS)
 
-                # Only the end of the lease deposes a leader. If one failed check did, each restart of a ZooKeeper
-                # server could cause a failover.
+                # A leader steps down only when its lease ends, and not after a single failed check. Otherwise each
+                # restart of a ZooKeeper server could cause a failover.
                 if not self.valid:
                     self._publish_result(None, leads=False)
 
@@ -143,10 +146,10 @@ class Election:
                 self._releaser.dismiss()
 
     async def _leave(self, *, wait_for_connection: bool) -> None:
-        """Close the session. With `wait_for_connection`, first wait briefly until it is connected.
+        """Close the session. With `wait_for_connection`, first wait briefly until the session is connected.
 
-        Closing needs a connection, and a candidate that is restarted right after ZooKeeper may not have reconnected
-        yet. If the session is left open, the successor has to wait for the whole session timeout.
+        Closing needs a connection. If ZooKeeper has just been restarted, this candidate may not have reconnected yet. A
+        session that is left open makes the successor wait for the whole session timeout.
         """
         try:
             with suppress(TimeoutError):
@@ -159,15 +162,15 @@ class Election:
 
     async def _check(self) -> None:
         """Make sure that this master is a candidate, find the leader, and renew the lease."""
-        # The lease counts from before the requests, because ZooKeeper's session timeout starts again when a request
-        # arrives, and not when we get its answer.
+        # The lease is counted from before the requests are sent. ZooKeeper restarts the session timeout when it
+        # receives a request, which is earlier than when the answer arrives here.
         started_at = monotonic()
 
         if self._own_node is None:
             await self.session.ensure(self.url.path)
         names = await self._list_candidates()
-        # Finding our node's name among them proves nothing: if the path was recreated, another candidate may have the
-        # same number. So the node's owner is checked too.
+        # It is not enough that our node's name is listed. If the path was recreated, another candidate may have been
+        # given the same number. So `_owns_node` also checks the node's owner.
         if not await self._owns_node(names):
             self._own_node = await self._ensure_own_node(names)
             names = await self._list_candidates()
@@ -197,8 +200,8 @@ class Election:
 
     async def _ensure_own_node(self, names: list[str]) -> str:
         """Return the name of this session's candidate node, and create the node if there is none."""
-        # An earlier creation may have succeeded although its answer was lost. Creating a second node would orphan the
-        # first, and nobody would lead once the orphan had the lowest number.
+        # An earlier attempt to create the node may have succeeded although its answer was lost, so look for that node
+        # first. If a second node were created, nobody would lead when the forgotten first node had the lowest number.
         for name in names:
             state = await self.session.exists(f"{self.url.path}/{name}")
             if state is not None and state.owner_session_id == self.session.id:

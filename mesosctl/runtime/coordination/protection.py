@@ -1,8 +1,11 @@
-"""Adds ACLs to existing ZooKeeper nodes when a cluster that ran without ZooKeeper credentials gets some.
+"""Adds ACLs to existing ZooKeeper nodes when a cluster begins to use ZooKeeper credentials.
 
-Nodes that were created without credentials are "open": every client may change them. A newly elected leader replaces
-their ACLs. It waits until all candidates in the election have credentials, because one without them could no longer
-lead. The top node of the path is protected last, so its ACL shows whether the whole tree is done.
+Nodes that were created without credentials are "open": every client may change them. To "protect" a node is to replace
+its ACL, so that only clients with the credentials can change it.
+
+A newly elected leader protects the nodes. But it first waits until all candidates in the leader election have
+credentials, because a candidate without credentials could never lead afterwards. The top node is protected last, so its
+ACL shows whether the whole tree has been protected.
 """
 
 from __future__ import annotations
@@ -22,7 +25,7 @@ RETRY_SECONDS = 2.0
 CONCURRENT_CHANGES = 8
 """How many sibling nodes are changed at the same time. A small number avoids delaying the leader's own requests."""
 _ROOTS = ("/zookeeper/quota", "/zookeeper", "/")
-"""The nodes that everybody may change in a new ZooKeeper ensemble."""
+"""The nodes that every client may change in a newly installed ZooKeeper."""
 
 
 async def protect_root(session: ZooKeeperSession) -> None:
@@ -47,13 +50,13 @@ async def protect_root(session: ZooKeeperSession) -> None:
 
 
 class Protection:
-    """Replaces the ACLs of the nodes below one path, and provides the ACL that new nodes there should get."""
+    """Protects the nodes below one path. The attribute `acl` is the ACL to use for new nodes below that path."""
 
     def __init__(self, session: ZooKeeperSession, path: str, election: str | None = None) -> None:
-        """`election` is the parent of the candidates' nodes. Omit it if the candidates are directly below `path`.
+        """`election` is the parent of the candidates' nodes. Omit it if those nodes are directly below `path`.
 
-        Without `election`, everybody may still read all nodes. With it, only `path` itself and the election's nodes
-        stay readable for everybody, and all other nodes are hidden.
+        `election` also decides who may read the data. If it is omitted, everybody may still read all nodes. If it is
+        given, everybody may read only `path` itself and the election's nodes, and all other nodes need credentials.
         """
         self._session = session
         self._path = path
@@ -61,12 +64,13 @@ class Protection:
         # `session.acl` lets everybody read a node, whereas CREATOR_ALL_ACL gives access only to its creator.
         self._data_acl = CREATOR_ALL_ACL if election else session.acl
         self.acl: list[ACL] = session.acl if session.url.credentials is None else self._data_acl
-        """The ACL for new nodes below the path, other than candidates."""
+        """The ACL for new data nodes below the path. It does not apply to the candidates' nodes."""
 
     async def check_if_needed(self) -> bool:
-        """Return whether this client has credentials while the path is still open, and set `acl` accordingly.
+        """Return whether the path needs protecting: this client has credentials, but the path is still open.
 
-        While the path is open, `acl` leaves new nodes open too. That lasts until `run` protects the path.
+        This also updates `acl`. As long as the path is open, new nodes are created open too, because some candidates
+        may still lack credentials.
         """
         if self._session.url.credentials is None:
             return False
@@ -114,7 +118,7 @@ class Protection:
     async def _protect_tree(self, path: str, acl: list[ACL]) -> None:
         """Protect all nodes below `path`, and then set `acl` on `path` itself.
 
-        The children are listed again until no new ones appear, to catch nodes that are created in the meantime.
+        The children are listed repeatedly until no new child appears, to catch nodes that are created in the meantime.
         """
         done_names: set[str] = set()
         is_protected = False

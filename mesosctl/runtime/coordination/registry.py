@@ -38,7 +38,8 @@ class TooLargeError(OSError):
 class Storage(Protocol):
     """The interface of a storage.
 
-    One master uses it, one call at a time: first `take_over`, then any number of `apply`.
+    Only one master uses a storage, and makes only one call at a time. It calls `take_over` once, and then `apply` any
+    number of times.
     """
 
     async def take_over(self) -> dict[str, bytes]:
@@ -90,9 +91,11 @@ FILE_NAME = "registry"
 COMPACT_ABOVE_BYTES = 1 << 20
 
 _FORMAT_MARKER_START = b'{"format":'
-"""The start of a format marker, with which a later release of the master would announce a new file format.
+"""How a format marker begins.
 
-A line of changes cannot be mistaken for a marker, because its values are strings.
+This release never writes a marker. A future release that changes the file's format will put a marker on the first line,
+so that this release refuses the file instead of misreading it. An ordinary line cannot be mistaken for a marker,
+because its values are strings.
 """
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(dict[str, bytes | None]).decode
@@ -101,10 +104,11 @@ _decode = msgspec.json.Decoder(dict[str, bytes | None]).decode
 class FileStorage:
     """Stores the registry in an append-only file, which is synced to disk after each change.
 
-    Each line has a checksum and a JSON object that maps keys to base64 values, or to null for a deletion. An incomplete
-    last line, left by a crash, is cut off; that change was never confirmed. When most of the file is outdated, a
-    compacted file is written and renamed over it. If the first line is a format marker, the file was written by a later
-    release (see `stored_data`).
+    Each line has a checksum and a JSON object. The object maps keys to base64 values, or to null for a deletion. A
+    crash may leave an incomplete last line. That line is removed, which is safe because `apply` never reported success
+    for it.
+
+    When most of the file is outdated, a compacted file is written and renamed over the old file.
     """
 
     def __init__(self, work_dir: str) -> None:
@@ -150,7 +154,7 @@ class FileStorage:
         return dict(self._values)
 
     def _read(self) -> int:
-        """Load all complete lines into memory, and return the file's length up to their end."""
+        """Load all complete lines into memory, and return the offset in the file at which they end."""
         content = self._path.read_bytes() if self._path.exists() else b""
         first_line = content.partition(b"\n")[0]
         _checksum, _, marker = first_line.partition(b" ")

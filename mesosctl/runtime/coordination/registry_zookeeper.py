@@ -3,9 +3,9 @@
 Each value has its own node, `<path>/registry/SHARD/KEY`, so a change writes little and no node grows with the cluster.
 The values are spread over 64 shards, because ZooKeeper lists a node's children in one message of at most 1 MB.
 
-The node `registry` holds a counter, which each master increments when it takes over. (Later releases may add a format
-marker there; see `stored_data`.) Every change is a transaction that first checks the version of that node. A master
-that has lost the lead therefore cannot change anything, however late it wakes up.
+The node `registry` holds a counter, which each master increments when it takes over. That write also raises the node's
+ZooKeeper version. Every change is a transaction that first checks this version. A master that has lost the lead
+therefore cannot change anything, however late it wakes up.
 """
 
 from __future__ import annotations
@@ -31,15 +31,18 @@ log = logging.getLogger(__name__)
 SHARDS = 64
 MAX_TRANSACTION_BYTES = 512 * 1024
 READS_AT_ONCE = 256
-"""How many nodes are read concurrently. If a few more requests were waiting to be sent, kazoo would block the
-caller.
+"""How many nodes are read concurrently.
+
+If only a few more requests were waiting to be sent, the ZooKeeper client library kazoo would block its caller.
 """
 NODES_PER_REQUEST = 64
+"""How many nodes are read with one `multiRead` request."""
 RETRY_SECONDS = 0.1
 MAX_CONNECTION_LOSSES = 5
-"""After this many consecutive lost connections, a change above MAX_TRANSACTION_BYTES is considered too large.
+"""How many times in a row the connection may be lost before a large change is given up as too large.
 
-Closing the connection is ZooKeeper's only way to reject a request above `jute.maxbuffer` (1 MB).
+ZooKeeper rejects a request above its limit `jute.maxbuffer` (1 MB) by closing the connection, which looks just like a
+network failure. A change is considered large if it exceeds `MAX_TRANSACTION_BYTES`.
 """
 
 Operation = Callable[[Any], None]
@@ -52,18 +55,19 @@ class ZooKeeperStorage:
     def __init__(
         self, session: ZooKeeperSession, path: str, election: str | None = None, *, protects_root: bool = False
     ) -> None:
-        """Store below `path`, through a session that the caller opens and closes.
+        """Store the registry below `path`. The caller opens and closes `session`.
 
-        `election` is the path of the candidates' nodes, if that is not `path` itself. In that case the registry is
-        hidden from clients without credentials (see `Protection`). With `protects_root`, the top of ZooKeeper's tree
-        gets an ACL too (see `protect_root`).
+        `election` is the path of the nodes for the leader election, if they are not directly below `path`. If
+        `election` is given, clients without credentials cannot read the registry (see `Protection`). With
+        `protects_root`, such clients also cannot create nodes at the top of ZooKeeper's tree.
         """
         self._session = session
         self._root = f"{path}/registry"
         self._protection = Protection(session, path, election)
         self._protects_root = protects_root
         self._protection_task: asyncio.Task[None] | None = None
-        # The version of the node `registry` as this master has left it. It changes when another master takes over.
+        # The version that the node `registry` got when this master took over. A different version means that another
+        # master has taken over since.
         self._root_version = -1
         self._existing_paths: set[str] = set()
         """The paths of the value nodes that exist. A write must know whether to create a node or to set it."""
@@ -71,7 +75,7 @@ class ZooKeeperStorage:
     async def take_over(self) -> dict[str, bytes]:
         """Lock out earlier masters by incrementing the counter, and return all values.
 
-        If nodes need ACLs, they are added in the background.
+        If the nodes were created before the cluster had ZooKeeper credentials, they are given ACLs in the background.
         """
         needs_protection = await self._protection.check_if_needed()
         if needs_protection or self._protects_root:
@@ -79,6 +83,7 @@ class ZooKeeperStorage:
 
         await self._session.ensure(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
+        # `read_counter` raises UnknownFormatError if a newer release has marked the data as having a new format.
         takeover_count = read_counter(content, f"The ZooKeeper node {self._root}") + 1
         self._root_version = state.version + 1
         await self._commit([methodcaller("set_data", self._root, b"%d" % takeover_count, version=state.version)])
@@ -123,10 +128,11 @@ class ZooKeeperStorage:
 
     async def _read_nodes(self, paths: list[str]) -> list[bytes]:
         """Return the contents of nodes, in order. Uses `multiRead` for many nodes, if the server supports it."""
-        # A server before 3.6 drops the connection on `multiRead`. For only a few nodes, that risk is not worth it.
+        # A ZooKeeper server before 3.6 drops the connection when it gets `multiRead`. So try that request only if there
+        # are many nodes to read.
         read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
         contents: list[bytes] = []
-        # Take the next paths that have not been read. After an error, these are the same ones again.
+        # Take the next paths that have not been read. After an error, the same paths are taken again.
         while part := paths[len(contents) : len(contents) + READS_AT_ONCE]:
             try:
                 contents += await read(part)
@@ -177,9 +183,9 @@ class ZooKeeperStorage:
                 self._existing_paths.add(path)
 
     async def _commit(self, operations: Iterable[Operation]) -> None:
-        """Run operations as one transaction. The first must check the version of the node `registry`.
+        """Run operations as one transaction. The first operation must check the version of the node `registry`.
 
-        Raises DeposedError if that check fails, and OSError if another operation does.
+        Raises DeposedError if that check fails, and OSError if any other operation fails.
         """
         results = await self._session.transaction([*operations])
         if isinstance(results[0], BadVersionError | NoNodeError):

@@ -1,11 +1,12 @@
 """Closes the ZooKeeper session of a process that has died, so that a new leader is elected without a session timeout.
 
 Each candidate in a leader election starts a watchdog shell, and writes its session's id and password to the shell
-through a pipe. The kernel closes the pipe when the candidate exits, but not when it merely hangs. The shell then runs
-this module as a program, which resumes the session and closes it.
+through a pipe. When the candidate exits, the kernel closes the pipe. The shell then runs this module as a program,
+which resumes the session and closes it. A candidate that merely hangs keeps the pipe open, so its session is left
+alone.
 
-The session's password exists only in the memory of these processes. No systemd unit or start script is involved, so
-this works however the candidate was started. If the shell is killed too, the session expires as usual.
+The session's password is never written to disk. No systemd unit or start script is involved, so this works however the
+candidate was started. If the shell is killed too, the session expires as usual.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ MODULE = "mesosctl.runtime.coordination.release"
 TIMEOUT_SECONDS = 10
 """How long the watchdog tries to reach ZooKeeper. systemd restarts the candidate only when the watchdog is done."""
 
-# The watchdog reads lines until the pipe closes, and passes the last one to the command in its arguments. It is a shell
-# because that costs almost no memory or startup time while it waits. It ignores SIGTERM, which systemd sends as soon as
-# the candidate is gone. `printf` is a builtin, so the password appears in no process list.
+# The watchdog reads lines until the pipe closes, and passes the last line to the command in its arguments. A shell is
+# used because it needs almost no memory or startup time. The shell ignores SIGTERM, which systemd sends as soon as the
+# candidate is gone. `printf` is a builtin, so the password appears in no process list.
 _WAIT_THEN_RUN = """trap '' HUP INT TERM
 last=
 while read -r line; do last=$line; done
@@ -55,7 +56,7 @@ class SessionReleaser:
         self._key: SessionKey | None = None
 
     def register_session(self, key: SessionKey) -> None:
-        """Tell the watchdog to close this session, instead of any earlier one, when this process exits.
+        """Tell the watchdog to close this session when this process exits. This replaces any earlier session.
 
         Starts the watchdog if it is not running. A failure is only logged.
         """
@@ -90,7 +91,7 @@ def _release(orphan: _OrphanedSession) -> str:
     """Resume and close a session, and return a message about the outcome. Blocks while ZooKeeper is unreachable."""
     client = new_client(orphan.url, TIMEOUT_SECONDS, resume=orphan.key)
     client.start_async().wait()
-    # If the session has already ended, the client gets a new one, with another id.
+    # If the session has already ended, ZooKeeper gives the client a new session with another id.
     id_and_password = client.client_id
     client.stop()
     was_resumed = id_and_password and id_and_password[0] == orphan.key.id
@@ -113,7 +114,8 @@ def main() -> None:
     logging.disable()  # attempts to connect would only repeat what the candidate has logged
     try:
         _exit_with_message(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_OrphanedSession)), 0)
-    except ValueError as error:  # the files for TLS have changed
+    # A ValueError means that the files for TLS have changed since the candidate started, and cannot be loaded.
+    except ValueError as error:
         _exit_with_message(f"{failure}: {error}", 1)
 
 

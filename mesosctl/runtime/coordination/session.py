@@ -51,11 +51,11 @@ __all__ = [
 ]
 
 _RETRY_DELAYS = {"max_tries": -1, "delay": 0.1, "backoff": 2, "max_delay": 1.0}
-"""How kazoo reconnects, in seconds."""
+"""The delays, in seconds, between kazoo's attempts to reconnect. It never gives up."""
 _ATTEMPTS_PER_TIMEOUT = 3
 """The minimum number of attempts to connect within one session timeout.
 
-Several are needed because a server that is starting may accept a connection and never answer on it.
+Several attempts are needed, because a server that is starting may accept a connection and then never answer.
 """
 REPEAT_SECONDS = 60.0
 
@@ -63,8 +63,8 @@ REPEAT_SECONDS = 60.0
 class RepeatFilter(logging.Filter):
     """A log filter that passes each distinct message only once a minute.
 
-    kazoo logs every attempt to connect, several times a second. The filter runs in the kazoo threads of all sessions,
-    and an exception in it would end such a thread.
+    Without it, kazoo would log every attempt to connect, several times a second. The filter needs a lock, because the
+    kazoo threads of all sessions call it. An exception from a race would end such a thread.
     """
 
     def __init__(self, monotonic: Callable[[], float] = time.monotonic) -> None:
@@ -95,7 +95,10 @@ def _has_no_password(record: logging.LogRecord) -> bool:
 
 
 def _strip_use_ssl(record: logging.LogRecord) -> bool:
-    """Log filter: remove `use_ssl: False` from kazoo's messages. It is misleading, because `_make_handler` adds TLS."""
+    """Log filter: remove `use_ssl: False` from kazoo's messages.
+
+    That text is misleading, because `_make_handler` adds TLS without kazoo's knowledge.
+    """
     if "use_ssl" in str(record.msg):
         record.msg, record.args = record.getMessage().partition(", use_ssl")[0], ()
     return True
@@ -110,8 +113,9 @@ log.addFilter(RepeatFilter())
 def _make_handler(seconds: float, context: ssl.SSLContext | None) -> Any:
     """Return a kazoo handler that connects with a timeout of `seconds` per server, and with TLS if `context` is given.
 
-    By default, kazoo spends the whole session timeout on the first server. If that is unreachable, the session expires
-    before another is tried. With a shorter timeout all servers are tried in time, as by ZooKeeper's own client.
+    By default, kazoo spends the whole session timeout on the first server. If that server is unreachable, the session
+    expires before another server is tried. With a shorter timeout, all servers are tried in time. ZooKeeper's own
+    client does the same.
 
     kazoo's own TLS support is not used, because it always trusts the system's CAs too.
     """
@@ -123,7 +127,8 @@ def _make_handler(seconds: float, context: ssl.SSLContext | None) -> Any:
         return context.wrap_socket(plain, server_hostname=hostname) if context else plain
 
     def select(readers: list[Any], writers: list[Any], errors: list[Any], timeout: float | None = None) -> Any:
-        # One TLS record can hold several answers. select(2) does not see those that OpenSSL has already read.
+        # One TLS record can hold several answers. OpenSSL buffers the answers that have not been read yet, where
+        # select(2) cannot see them. So report such sockets as readable.
         decrypted = [reader for reader in readers if isinstance(reader, ssl.SSLSocket) and reader.pending()]
         return (decrypted, [], []) if decrypted else select_plain(readers, writers, errors, timeout)
 
@@ -230,7 +235,8 @@ class ZooKeeperSession:
     async def get_many(self, paths: Sequence[str]) -> list[bytes]:
         """Return the contents of several nodes, read with one request. Raises NoNodeError.
 
-        A server before ZooKeeper 3.6 closes the connection instead, which raises UnimplementedError or ConnectionLoss.
+        A server before ZooKeeper 3.6 does not know this request, and closes the connection. This method then raises
+        UnimplementedError or ConnectionLoss.
         """
         pending = self._client.handler.async_result()
         self._client._call(MultiRead(paths), pending)
@@ -293,8 +299,8 @@ class ZooKeeperSession:
     async def transaction(self, operations: Sequence[Callable[[Any], None]]) -> list[Any]:
         """Carry out several operations atomically, and return their results.
 
-        Each operation is a function that adds itself to kazoo's transaction. If the transaction failed, nothing was
-        changed, and the results contain an exception.
+        Each item of `operations` is a function that gets kazoo's transaction object, and adds one operation to it. If
+        the transaction has failed, nothing was changed, and the results contain an exception.
         """
         transaction = self._client.transaction()
         for operation in operations:
@@ -303,8 +309,9 @@ class ZooKeeperSession:
         return results
 
     def _on_watch_event(self, event: object) -> None:
-        # kazoo keeps a node's watchers in a set until one fires. A bound method is stored there only once, however
-        # often the node is watched; a new function for each request would pile up.
+        # The watcher must be a method. kazoo keeps a node's watchers in a set until the watch fires. A bound method is
+        # stored in that set only once, however often the node is watched. A new function for each request would pile
+        # up.
         self._notify_loop()
 
     def _on_state_change(self, state: str) -> None:
