@@ -119,20 +119,20 @@ class MarathonFollower(ABC):
 
     async def _follow_at(self, access: MarathonAccess, url: str) -> None:
         """Poll the Marathon server at `url` until the settings change or an error is raised."""
-        others = [other for other in access.marathons if other != url]
+        other_urls = [other for other in access.marathons if other != url]
         async with self._create_session(access) as session:
             self.connection = MarathonConnection(session, url)
             try:
                 digest = ""
                 # When the settings change, they are replaced by a new object, so comparing identity is enough.
                 while access is self._get_settings():
-                    digest = await self._poll_or_detect_failover(session, url, digest, others)
+                    digest = await self._poll_or_detect_failover(session, url, digest, other_urls)
                     self._is_failing = False
             finally:
                 self.connection = None
 
     async def _poll_or_detect_failover(
-        self, session: aiohttp.ClientSession, url: str, digest: str, others: list[str]
+        self, session: aiohttp.ClientSession, url: str, digest: str, other_urls: list[str]
     ) -> str:
         """Run `_poll` once and return the new digest. Meanwhile, watch the other servers for a new leader.
 
@@ -142,7 +142,7 @@ class MarathonFollower(ABC):
         overdue_after = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
         poll = asyncio.create_task(self._poll(session, url, digest))
         leader_watches = {
-            asyncio.create_task(self._wait_for_new_leader(session, other, overdue_after)): other for other in others
+            asyncio.create_task(self._wait_for_new_leader(session, other, overdue_after)): other for other in other_urls
         }
 
         tasks = [poll, *leader_watches]

@@ -16,7 +16,7 @@ _MOST_SPARE_SLOTS = 256
 """A backend gets spare slots, for tasks that do not exist yet, only until it has this many slots in total."""
 
 
-def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
+def assign_slots(route: IngressRoute, old_slots: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
     """Return a backend's new slots, given its `old_slots` and the current tasks of its route.
 
     A route is one port of an app, and its upstreams are the app's tasks. A slot holds a task's (host, port), or None if
@@ -27,17 +27,17 @@ def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[Se
     """
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
     needed_size = max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS))
-    size = len(present) or _FEWEST_SLOTS
+    size = len(old_slots) or _FEWEST_SLOTS
     while size < needed_size:
         size *= 2
-    if size == len(present) and addresses == set(filter(None, present)):
-        return tuple(present)
+    if size == len(old_slots) and addresses == set(filter(None, old_slots)):
+        return tuple(old_slots)
 
     # Go through the old and the added slots. A slot whose task still exists keeps it. Any other slot gets the next new
     # address, or becomes free when none is left.
-    new_addresses = iter(sorted(addresses.difference(present)))
-    added_slots = [None] * (size - len(present))
-    return tuple(slot if slot in addresses else next(new_addresses, None) for slot in (*present, *added_slots))
+    new_addresses = iter(sorted(addresses.difference(old_slots)))
+    added_slots = [None] * (size - len(old_slots))
+    return tuple(slot if slot in addresses else next(new_addresses, None) for slot in (*old_slots, *added_slots))
 
 
 def build_slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
