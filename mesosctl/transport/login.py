@@ -1,17 +1,17 @@
 """Authenticates SSH connections with private keys, the SSH agent and passwords.
 
-`ssh.py` gives each connection an `SshLogin`. All of them share one `Keyring`, so that every key is loaded only once.
-If a login fails, the error lists what was tried. The order is:
+`ssh.py` creates an `SshLogin` for each connection. These objects share one `Keyring`, so that every key is loaded only
+once. A login tries the following, in this order:
 
 1. The keys that are configured for this host.
-2. The agent's keys, the cluster's key (which mesosctl keeps on the machine that it runs on), and the user's default
-   keys. Among these, a key that another host has accepted goes first. An agent full of keys thus costs only one
-   attempt per host, which matters because servers disconnect after six attempts.
-3. The node key, which the masters hold for logging in to the other hosts. It is tried only when mesosctl runs on a
+2. The SSH agent's keys, the *cluster's key* (the operator key that mesosctl has generated for this cluster), and the
+   user's default keys. If another host has accepted one of these keys, that key is tried first. This matters if the
+   agent has many keys, because servers disconnect after six attempts.
+3. The *node key*, which the masters hold for logging in to the other hosts. It is tried only when mesosctl runs on a
    master, and only if the hosts allow that key to open a shell (`may_use_node_key`).
 4. The password.
 
-No key is offered to a server twice.
+No key is offered to a server twice. If the login fails, the error lists what was tried.
 """
 
 from __future__ import annotations
@@ -75,12 +75,13 @@ class EncryptedKey(UnusableKey):
 
 
 class LoginRefused(TransportError):
-    """A server has rejected every credential that was tried. The attributes tell what else it might accept."""
+    """A server has rejected every credential that was tried. The attributes help the caller decide what to try next."""
 
     takes_password = False
     is_cut_short = False
     """Whether the server disconnected because too many keys were offered, before a password could be tried."""
     encrypted_keys: Sequence[Path] = ()
+    """The key files that could not be tried, because their passphrase is missing or wrong."""
 
 
 class SharedAgent(AgentSSH):
@@ -120,7 +121,7 @@ class Candidate:
 
     @property
     def blob(self) -> bytes:
-        """The bytes that the server is offered: the certificate if there is one, or else the public key."""
+        """The bytes that are offered to the server: the key's certificate if it has one, or else the public key."""
         return self.key.public_blob.key_blob if self.key.public_blob else self.key.asbytes()
 
 
@@ -146,7 +147,7 @@ class Certificate:
 
 
 class Keyring:
-    """Loads the private keys that one command needs, and decides in which order a server is offered them.
+    """Loads the private keys that one command needs, and decides in which order they are offered to a server.
 
     Each file is read once, whatever the number of hosts. All threads share one keyring.
     """
@@ -185,9 +186,10 @@ class Keyring:
         return key
 
     def list_encrypted_keys(self, endpoint: SshEndpoint) -> list[Path]:
-        """Return those key files for a server that could not be loaded for lack of a passphrase.
+        """Return the key files for this server that could not be loaded for lack of a passphrase.
 
-        A file stays in this list even if another thread has unlocked it since.
+        A file is listed even if another thread has unlocked it since, so that the caller still retries the login with
+        that key.
         """
         paths = [identity.path for identity in endpoint.identities] or _list_default_key_paths()
         return [path for path in paths if path in self._encrypted]
@@ -203,7 +205,8 @@ class Keyring:
         return True
 
     def iter_candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
-        """Yield the keys to offer to a server, in order. Each key comes with its certificates first, and then alone.
+        """Yield the keys to offer to a server, in order. A key with certificates is offered with each of them, then
+        alone.
 
         Problems with key files are appended to `problems`.
         """
@@ -212,8 +215,8 @@ class Keyring:
         for candidate in host_candidates:
             yield from _pair_with_certificates(candidate, certificates)
 
-        # The SSH agent may hold the node key too, so that key is filtered out here. If the hosts restrict the node key,
-        # sshd would accept it but give no shell.
+        # Skip the keys that were offered above. Skip the node key too, even if the SSH agent holds it. The hosts may
+        # restrict that key, and sshd would then accept the key but give no shell.
         node_candidates = self._load_node_key()
         excluded_keys = {candidate.key.asbytes() for candidate in (*host_candidates, *node_candidates)}
         shared = [
@@ -285,8 +288,7 @@ class Keyring:
     def _list_agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
         """Return the keys of the SSH agent for this server, connecting to the agent on first use.
 
-        An agent that does not answer is added to `problems` only if it was configured, and not just found in
-        SSH_AUTH_SOCK.
+        An unreachable agent is added to `problems` only if ssh_config sets it. A stale SSH_AUTH_SOCK is not reported.
         """
         path = os.environ.get("SSH_AUTH_SOCK", "") if endpoint.agent is None else str(endpoint.agent)
         if not path or endpoint.agent == NO_AGENT:
@@ -323,7 +325,8 @@ class SingleKeyKeyring(Keyring):
 
 
 class KeyringWithoutClusterKey(Keyring):
-    """A keyring that never offers hosts the cluster's key, even if it is in the agent or configured for the host.
+    """A keyring that never offers the cluster's key to hosts, even if that key is in the agent or configured for a
+    host.
 
     Bastions are still offered every key.
     """
@@ -380,7 +383,7 @@ def _pair_with_certificates(candidate: Candidate, certificates: Iterable[Certifi
 def _copy_with_certificate(key: PKey, blob: PublicBlob | None) -> PKey:
     """Return a copy of the key with another certificate, or with none.
 
-    Threads share the original key, so it must not change.
+    A copy is needed because threads share the original key.
     """
     copied = AgentKey(key.agent, key.blob, key.comment) if isinstance(key, AgentKey) else copy.copy(key)
     copied.public_blob = blob
@@ -411,7 +414,8 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
     except OSError as error:
         raise UnusableKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
-        # If a passphrase was given, this error means that the key is not encrypted. The passphrase is for another key.
+        # The library raises TypeError both for a missing passphrase and for a needless one. If we gave a passphrase,
+        # the key is not encrypted, and the passphrase was meant for another key.
         if passphrase:
             return _read_key(path, "")
         raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
@@ -423,9 +427,10 @@ def _read_key(path: Path, passphrase: str) -> PKey | None:
 
 @dataclass
 class LoginHistory:
-    """What has been tried on one server, and what it has answered.
+    """The login attempts on one server so far, and what the server has replied.
 
-    It is kept across connections, because a server allows few attempts on each, and so a login may need several.
+    A server allows only a few attempts per connection, so a login may need several connections. The history is kept
+    across them.
     """
 
     tried: list[str] = field(default_factory=list)
@@ -448,7 +453,7 @@ class LoginHistory:
 
 @dataclass
 class SshLogin:
-    """Authenticates one connection. Paramiko uses it as its `AuthStrategy`."""
+    """Authenticates one connection. Paramiko calls this object as an `AuthStrategy`."""
 
     endpoint: SshEndpoint
     keyring: Keyring
@@ -481,8 +486,8 @@ class SshLogin:
     def _should_skip_keys(self) -> bool:
         """Return whether to go straight to the password, because an earlier connection has already tried the keys.
 
-        More keys could use up the attempts that the server allows. They are still needed if the server demands both a
-        key and a password.
+        Offering more keys could use up the attempts that the server allows. The keys are not skipped if the server
+        demands both a key and a password.
         """
         history = self.history
         has_untried_password = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
@@ -530,8 +535,9 @@ class SshLogin:
     def _ask_for_methods(self, transport: SshProtocol) -> None:
         """Record which authentication methods the server allows.
 
-        The server is asked only if no refusal has listed them yet, because the question counts as a failed attempt
-        unless it is the first request.
+        A server lists its methods whenever it refuses an attempt. If it has not done so yet, an attempt with the method
+        "none" makes it list them. That attempt is avoided otherwise, because sshd counts it as a failure unless it is
+        the connection's first.
         """
         if transport.is_active() and not (transport.login_methods or self.history.methods):
             with suppress(SSHException):
@@ -572,8 +578,8 @@ class SshLogin:
 
     def _describe_failure(self) -> str:
         history = self.history
-        # The address is left out where it adds nothing. The message is then the same for all hosts, and is shown only
-        # once.
+        # The address is left out if it is just the host's name with port 22. The message is then the same for all
+        # hosts, so the report can merge them into one.
         is_default_address = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
         server = "sshd" if is_default_address else f"{self.endpoint.address} port {self.endpoint.port}"
 

@@ -1,7 +1,7 @@
 """Gives advice for a failed SSH login to the very machine on which mesosctl runs.
 
-mesosctl reaches every host over SSH, even its own machine, which surprises operators whose own key is not authorized
-there. `login.py` detects that case with `is_this_machine`, and adds the commands that fix it to its error message.
+mesosctl reaches every host over SSH, even its own machine. Operators often do not expect that, and have not authorized
+their key there. `login.py` detects this case with `is_this_machine`, and adds the advice to its error message.
 """
 
 from __future__ import annotations
@@ -40,7 +40,11 @@ def is_this_machine(endpoint: SshEndpoint, host_key: PKey | None) -> bool:
 
 
 def format_own_login_advice(endpoint: SshEndpoint) -> str:
-    """Return advice with the commands, one on each line, that authorize a key which mesosctl will offer."""
+    """Return advice with the shell commands that add the operator's own key to their authorized_keys.
+
+    The key is the first existing one that mesosctl would offer at login. If there is none, the commands also create a
+    key.
+    """
     offered = [identity.path for identity in endpoint.identities]
     offered += [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
     existing_key = next((path for path in offered if path.suffix != ".pub" and os.path.exists(path)), None)
@@ -54,7 +58,7 @@ def format_own_login_advice(endpoint: SshEndpoint) -> str:
 
 
 def _is_own_address(name: str) -> bool:
-    """Return whether a name or address is this machine's, by binding a socket to it."""
+    """Return whether a name or address belongs to this machine. A socket can be bound only to a local address."""
     with suppress(OSError):
         family, kind, _, _, address = socket.getaddrinfo(name, 0, type=socket.SOCK_STREAM)[0]
         with socket.socket(family, kind) as probe:

@@ -16,7 +16,7 @@ from mesosctl.transport.session import CommandSession
 BATCH, BATCH_SECONDS = 2**19, 0.002
 """While fewer than BATCH bytes are waiting, `Pipe.rest` sleeps for BATCH_SECONDS to collect more.
 
-Waking its thread for each packet would cost more than handling the data.
+Waking the reading thread for each packet would cost more than handling the data.
 """
 
 
@@ -29,7 +29,7 @@ class Pipe:
         arrived: deque[bytes],
         translate_errors: Callable[[], AbstractContextManager[None]],
     ) -> None:
-        """Wrap a session that appends its standard output to `arrived`.
+        """Wrap a running SSH command. The `session` appends the command's standard output to `arrived`.
 
         Every operation runs inside the context manager that `translate_errors` returns, which turns the session's
         failures into TransportError.
@@ -46,6 +46,8 @@ class Pipe:
     def read(self) -> bytes:
         """Wait for the next piece of output and return it. Return b"" once the script has ended."""
         with self._translate_errors():
+            # The session gives up on a server that stays silent for too long. The time since the last call must not
+            # count as such silence.
             self._session.reset_silence_timer()
             while not self._arrived and self._session.wait():
                 pass
@@ -79,7 +81,8 @@ class Pipe:
     def write(self, data: bytes) -> None:
         """Send data to the script's standard input. The data is dropped if the script has ended."""
         with self._translate_errors():
-            # The reading thread takes the script's output, so `send` must not.
+            # `send` normally also reads the script's output while it waits. `has_reader` turns that off, because
+            # another thread reads the output here.
             self._session.send(data, has_reader=True)
 
     def end_input(self) -> None:

@@ -1,7 +1,10 @@
 """Retries a refused SSH login with what the operator types: first the passphrases of keys, then a password.
 
-`ssh.py` opens its connections through `log_in`. Each attempt gets a new connection, because sshd does not wait long for
-a login (LoginGraceTime). The answers are shared among hosts through `prompts.py`.
+`ssh.py` opens its connections through `log_in`. Each attempt gets a new connection, because sshd would not wait long
+enough for the operator to type (LoginGraceTime).
+
+`Prompts` asks the operator, and remembers the answers for all hosts. Hosts with an equal `Question` share one answer,
+so the operator types each password only once.
 """
 
 from __future__ import annotations
@@ -32,14 +35,16 @@ def log_in(
 ) -> Opened:
     """Return a logged-in connection, asking the operator for passphrases or a password if necessary.
 
-    `connect` makes one attempt, with a typed password or "". Raise TransportError if no attempt succeeds.
+    `connect` makes one attempt. Its argument is a typed password, or "" if there is none. Raise TransportError if no
+    attempt succeeds.
     """
-    # A bastion's name may already begin with `user@`. Hosts share a typed password if they have the same user, but each
-    # bastion is asked about separately.
+    # Hosts with the same user share a typed password, but each bastion gets its own question. A bastion's name may
+    # already begin with `user@`, which is stripped here.
     user_at_host = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
     question = Question(Purpose.BASTION, user_at_host) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
     inventory_has_password = bool(endpoint.password and endpoint.password.value)
-    # A server that has accepted a login before may be rebooting. A question would then only stall the run.
+    # If a server has accepted a login earlier in this command and now refuses, it is probably rebooting. Do not ask the
+    # operator then, because a prompt would only stall the run.
     may_ask = user_at_host not in prompts.logged_in
     opened: list[Opened] = []
     refusals: list[LoginRefused] = []
@@ -78,8 +83,8 @@ def log_in(
             if try_unlock(key) and try_login(""):
                 return opened[0]
 
-    # Finally ask for a password. Give up instead if the inventory has one, if the server accepts none, or if the known
-    # password has just failed and no other may be asked for.
+    # Finally ask for a password, except in three cases: the inventory has a password, the server accepts no passwords,
+    # or the known password has just failed and we may not ask for another.
     has_no_other_password = bool(known_password) and not may_ask
     if inventory_has_password or not refusals[-1].takes_password or has_no_other_password:
         raise refusals[-1]

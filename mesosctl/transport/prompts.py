@@ -1,9 +1,10 @@
 """Asks the operator for passwords and passphrases when a login needs them, once for all hosts and connections.
 
-A question stays open until a host accepts an answer, or until the attempts are used up. While it is open, only one host
-at a time tries an answer, and the others wait. The reason is that accounts may live in a directory such as LDAP, where
-a typo that many hosts try would lock the account. An answer that one host has accepted is then tried on the others. If
-one of them rejects it, that host is not sent the answer again, for the same reason.
+Accounts may live in a directory such as LDAP, which locks an account after a few wrong passwords. A typo must therefore
+not be sent to many hosts. So a new answer is tried on only one host at a time, while the other hosts wait. Once a host
+has accepted the answer, it is tried on the others. A host that rejects an answer is not sent that answer again.
+
+A question is *open* until a host accepts an answer, or until `MAX_ATTEMPTS` answers have failed.
 """
 
 from __future__ import annotations
@@ -52,10 +53,11 @@ class Reply(Enum):
 
 
 class _Answers:
-    """The state of one question."""
+    """The answers to one question, and how they have fared on the hosts."""
 
     def __init__(self, untried: str) -> None:
         self.turn = threading.Lock()
+        """The lock that lets only one host at a time try new answers."""
         self.untried = untried
         """An answer that is tried before the operator is asked."""
         self.accepted = ""
@@ -75,7 +77,8 @@ class Prompts:
         self.logged_in: set[str] = set()
         """The servers that have accepted a login, as `user@host`.
 
-        If one of them refuses later, for example while it boots, nothing is asked, so that the command does not stall.
+        Such a server may refuse a later login, for example while it reboots. The operator is not asked then, so that
+        the command does not stall.
         """
         self._answers: dict[Question, _Answers] = {}
 
@@ -86,7 +89,7 @@ class Prompts:
         return quiet
 
     def get_accepted_answer(self, question: Question, host: str = "") -> str:
-        """Return the answer that has worked, or "" if there is none or this host has rejected it."""
+        """Return the answer that some host has accepted, or "" if there is none or `host` has rejected it."""
         answers = self._answers.get(question)
         return answers.accepted if answers and host not in answers.rejected_by else ""
 
@@ -104,10 +107,10 @@ class Prompts:
         is_interrupted: IsInterrupted,
         guess: str = "",
     ) -> Reply:
-        """Find an answer that works on a host, asking the operator if no host has accepted one yet.
+        """Find an answer that works on a host, asking the operator if no host has accepted an answer yet.
 
-        `works` tries one answer on the host. A `guess` is tried before anything is asked. Without a `prompt`, nothing
-        is asked.
+        `works` tries one answer on the host. A `guess` is tried before the operator is asked. If `prompt` is None, the
+        operator is not asked at all.
         """
 
         def ask(preface: str) -> str:
@@ -143,8 +146,8 @@ def _try_new_answers(answers: _Answers, host: str, works: Callable[[str], bool],
         if not answer:
             break
         if answer == rejected:
-            # The same answer was typed twice, so it is no typo. This host may have a different password, and must not
-            # use up the attempts of the others.
+            # The same answer was typed twice, so it is no typo. This host probably has a different password. Give up on
+            # this host, and keep the answer and the remaining attempts for the other hosts.
             answers.untried = answer
             break
 
@@ -179,5 +182,5 @@ def share_prompts(terminal: Terminal | None) -> Iterator[Prompts]:
 
 
 def current_prompts() -> Prompts:
-    """Return the prompts of the running command. Outside a command, return ones that ask nothing."""
+    """Return the `Prompts` of the running command. Outside a command, return a `Prompts` that never asks."""
     return _command_prompts[-1] if _command_prompts else Prompts()

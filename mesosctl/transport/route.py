@@ -1,9 +1,11 @@
 """Decides whether this machine connects to a cluster's services directly or through an SSH tunnel.
 
-Every client of a service, such as Marathon or the master, opens its connections with `Routes.dial`. The decision is
-based on how SSH reaches the host. `Host.address` is the address that the other hosts use for it. If SSH connects
-straight to that address, a direct connection should work too. Otherwise the address probably cannot be reached from
-this machine, or leads to a different machine.
+Every client of a service, such as Marathon or the master, opens its connections with `Routes.dial`.
+
+A host's services listen at `Host.address`, the address that the other hosts use. If SSH from this machine connects
+straight to that address, a direct connection to the services should work too. If SSH needs another address or a
+bastion, then `Host.address` is probably unreachable from here, or leads to a different machine. A tunnel is preferred
+in that case.
 """
 
 from __future__ import annotations
@@ -36,7 +38,9 @@ class Way(Enum):
 
     DIRECT = auto()
     TUNNEL_FIRST = auto()
-    """Try an SSH tunnel, and then a direct connection, for users who have no SSH login or may not forward ports."""
+    """Try an SSH tunnel, and fall back on a direct connection. Some users have no SSH login, or may not forward
+    ports.
+    """
     TUNNEL = auto()
 
 
@@ -49,13 +53,14 @@ class Routes:
     def __init__(self, cluster: DeclaredCluster, *, via_ssh: bool = False) -> None:
         self._cluster = cluster
         self._endpoints = Endpoints(cluster)
-        # `ssh.address` is set only if this machine cannot reach a host at the host's own address.
+        # Operators set `ssh.address` only if this machine cannot reach a host at `Host.address`. If any host has that
+        # setting, tunnels are used for the whole cluster.
         self._always_tunnels = via_ssh or any(host.ssh.address for host in cluster.hosts)
         self._ways: dict[str, Way] = {}
         self._way_after_failed_tunnel: Way | None = None
         """Replaces TUNNEL_FIRST once a tunnel has failed, so that a command does not repeat a failing login."""
         self._forwarders: dict[bool, Forwarder] = {}
-        """The openers of tunnels, by whether they may prompt for passwords."""
+        """The objects that open tunnels. The key says whether the forwarder may prompt for passwords."""
         self._lock = threading.Lock()
 
     def find_way(self, host: Host) -> Way:
@@ -82,7 +87,10 @@ class Routes:
                 return self._dial_either_way(address, port)
 
     def is_remote_loopback(self, address: str) -> bool:
-        """Return whether this is the loopback address of another machine, which only a tunnel can reach."""
+        """Return whether `address` is a loopback address, although the host that uses it is not this machine.
+
+        An example is a remote single-host cluster that listens on 127.0.0.1. Only a tunnel can reach it.
+        """
         return is_loopback(address) and not self._is_this_machine(self._find_host(address))
 
     def close(self) -> None:
@@ -104,7 +112,7 @@ class Routes:
     def _dial_either_way(self, address: str, port: int) -> socket.socket:
         """Connect through a tunnel if that works without a prompt, and otherwise directly.
 
-        The operator is asked for an SSH password only after both have failed.
+        The operator is asked for an SSH password only after both ways have failed.
         """
         try:
             return self._get_forwarder(may_ask=False).dial(address, port)
@@ -125,9 +133,9 @@ class Routes:
         return connection
 
     def _get_forwarder(self, *, may_ask: bool) -> Forwarder:
-        """Return the shared opener of tunnels, creating it on first use.
+        """Return the shared `Forwarder`, which opens tunnels. It is created on first use.
 
-        `may_ask` allows it to prompt for passwords.
+        `may_ask` allows the forwarder to prompt for passwords.
         """
         # Imported here, because importing Paramiko takes longer than many commands do.
         from mesosctl.transport.tunnel import Forwarder
@@ -138,10 +146,10 @@ class Routes:
             return self._forwarders[may_ask]
 
     def _find_host(self, address: str) -> Host:
-        """Return the inventory's host with this name or address.
+        """Return the inventory's host with this name or address, or else a substitute host.
 
-        An address that the cluster has reported may be unknown to the inventory. It is reached in the same way as the
-        first host that runs Marathon, or else the first master, or else the first host, so that host is returned.
+        The cluster may report an address that the inventory does not know. Such an address is reached in the same way
+        as the substitute, which is the first Marathon host, the first master, or the first host of all.
         """
         servers = self._cluster.with_role(Role.MARATHON) or self._cluster.with_role(Role.MASTER) or self._cluster.hosts
         return find_cluster_host(self._cluster, address) or servers[0]
@@ -150,7 +158,7 @@ class Routes:
         """Return the address and port to which SSH connects, or None if a bastion or a ProxyCommand is in between."""
         try:
             endpoint = self._endpoints.resolve(host)
-        # A faulty ~/.ssh/config must not stop users who need no SSH.
+        # ~/.ssh/config is faulty. Use only the inventory's settings, because the connection may not need SSH at all.
         except MesosctlError:
             address, ssh = get_ssh_destination(host)
             return None if ssh.jump else (address, ssh.port)
@@ -159,8 +167,8 @@ class Routes:
     def _is_this_machine(self, host: Host) -> bool:
         """Return whether a host is the machine on which mesosctl runs.
 
-        SSH must reach it at a loopback address. A port other than 22 is usually forwarded to another machine, so in
-        that case the host must also have one of this machine's host keys.
+        That requires SSH to reach the host at a loopback address. A local port other than 22 is usually forwarded to
+        another machine. With such a port, the host must also have one of this machine's host keys.
         """
         server = self._find_ssh_server(host)
         if not server:

@@ -1,13 +1,12 @@
 """Runs one remote command on one SSH channel (`CommandSession`), and tunes Paramiko for that (`SshProtocol`).
 
-The calling thread transfers the command's input and both of its outputs. The command may write before it has read all
-its input, and may write to both streams, so the code never waits for just one of them, which could deadlock. It waits
-for events instead of polling, and pings a server that stays silent. A server that stays silent for a minute counts as
-lost.
+The calling thread transfers the command's input, its standard output and its standard error. It never waits for just
+one of these streams, because the command may be blocked on another, which would be a deadlock. A server that stays
+silent is pinged. After a minute of silence, the connection counts as lost.
 
 `SshProtocol` configures Paramiko for many short sessions at once. This package relies on private parts of Paramiko, so
-pyproject.toml bounds its version. Those parts are `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex`
-and `_parse_kex_init` in `algorithms`; and the agent's `_send_message` in `login`.
+pyproject.toml limits Paramiko's version. Those parts are `_send_user_message` and `_log` here; `_kex_info`,
+`_preferred_kex` and `_parse_kex_init` in `algorithms`; and the agent's `_send_message` in `login`.
 """
 
 from __future__ import annotations
@@ -34,14 +33,14 @@ RSA_SIGNATURES = ("rsa-sha2-512", "rsa-sha2-256")
 
 
 class TimerlessPacketizer(Packetizer):
-    """A Paramiko packetizer without a timer thread for the handshake.
+    """A Paramiko packetizer that starts no timer thread for the handshake, and records the server's login methods.
 
-    `BufferedSocket` enforces that time limit instead.
+    `BufferedSocket` enforces the handshake's time limit instead of the timer.
     """
 
     login_methods: tuple[str, ...] = ()
-    """The methods that the server listed when it last refused a login (RFC 4252, 5.1), which Paramiko does not
-    expose.
+    """The methods that the server listed when it last refused a login (RFC 4252, 5.1). Paramiko does not expose
+    them.
     """
 
     def read_message(self) -> tuple[int, Message]:
@@ -59,10 +58,11 @@ class TimerlessPacketizer(Packetizer):
 
 
 class ClosedChannelGuard:
-    """A proxy for a channel's transport that drops everything the channel sends after it has been closed.
+    """A proxy for a channel's transport. It drops everything that the channel sends after its close message.
 
-    Without it, Paramiko may send another thread's data after the close message. sshd then ends the whole connection
-    ("data packet referred to nonexistent channel"). At a bastion, that would disconnect all hosts behind it.
+    Without this guard, Paramiko may send another thread's data after the close message. sshd then ends the whole
+    connection ("data packet referred to nonexistent channel"). At a bastion, that would disconnect all hosts behind the
+    bastion.
     """
 
     def __init__(self, protocol: SshProtocol) -> None:
@@ -86,8 +86,8 @@ class SshProtocol(NegotiatingTransport):
     def __init__(self, stream: Stream, patience: float, key_types: list[str]) -> None:
         """Prepare the protocol on a connected stream.
 
-        `patience` is the number of seconds for which the server may stay silent during the login. `key_types` are the
-        types of the host keys that are stored for this server, which are negotiated first.
+        `patience` is how many seconds the server may stay silent during the login. `key_types` are the types of the
+        stored host keys for this server. The server is asked for a key of those types first.
         """
         self.wire = BufferedSocket(stream, patience)
         super().__init__(self.wire, packetizer_class=TimerlessPacketizer)  # type: ignore[arg-type]
@@ -107,7 +107,7 @@ class SshProtocol(NegotiatingTransport):
 
     @property
     def login_methods(self) -> tuple[str, ...]:
-        """The methods by which the login can continue; empty until the server has refused an attempt."""
+        """The authentication methods that the server allows. Empty until the server has refused an attempt."""
         assert isinstance(self.packetizer, TimerlessPacketizer)
         return tuple(filter(None, self.packetizer.login_methods))
 
@@ -120,13 +120,14 @@ class SshProtocol(NegotiatingTransport):
         preferred_types = [name for name in stored_types if name in options.key_types]
         options.key_types = [*preferred_types, *(name for name in options.key_types if name not in preferred_types)]
 
-        # Ciphers that authenticate what they encrypt come first: Paramiko compares other MACs byte by byte in Python.
+        # GCM ciphers are fastest, because they need no separate MAC. Paramiko compares separate MACs byte by byte in
+        # Python.
         options.ciphers = sorted(options.ciphers, key=lambda name: "gcm" not in name)
 
     def _log(self, level: int, msg: Any, *args: Any) -> None:
-        """Record the reason for a disconnect, and ignore the rest of Paramiko's log.
+        """Record the reason for a disconnect, which Paramiko reports only in its log.
 
-        The errors in that log also arrive as exceptions.
+        All other log messages are dropped. No error is lost that way, because errors also arrive as exceptions.
         """
         if str(msg).startswith("Disconnect ("):
             self.farewell = str(msg).partition("): ")[2]
@@ -164,7 +165,10 @@ PING_AFTER_SECONDS = 15.0
 CHECK_INTERVAL_SECONDS = 0.5
 """The seconds between checks of the time limits while nothing arrives."""
 WAIT_AFTER_EXIT_SECONDS = 1.0
-"""The seconds to wait for more output after a program has exited. A daemon that it started may keep the stream open."""
+"""The seconds to wait for more output after a command has exited.
+
+The stream may never end, because a daemon that the command has started can keep it open.
+"""
 SEND_TIMEOUT_SECONDS = 0.25
 """The seconds for which sending may block before the outputs are read again."""
 MAX_ERROR_BYTES = 4096
@@ -179,7 +183,7 @@ class ConnectionLost(Exception):
 
 
 class SessionRefused(Exception):
-    """The connection works, but the server opens no further session on it."""
+    """The connection works, but the server refuses to open another session on it."""
 
 
 @contextmanager
@@ -208,8 +212,10 @@ class CommandSession:
     ) -> None:
         """Open a channel, and start `command` in it.
 
-        `on_output` is called with each piece of standard output. `deadline` is a value of `time.monotonic()`. Set
-        `is_bulk` if the output is large, and is of use only if it arrives in full.
+        `on_output` is called with each piece of standard output. `deadline` is a value of `time.monotonic()`.
+
+        Set `is_bulk` for large output that must arrive in full, such as a download. The session then uses larger
+        buffers, and always waits for the end of the stream.
         """
         self._is_bulk = is_bulk
         self.on_output = on_output
@@ -250,7 +256,9 @@ class CommandSession:
         self._errors = b""
 
     def resume(self, deadline: float) -> None:
-        """Prepare an idle session for new work, with a new deadline. Its silence while it was idle does not count."""
+        """Prepare an idle session for new work, with a new deadline. The idle time does not count as silence of the
+        server.
+        """
         self.deadline = deadline
         self.reset_silence_timer()
         self.forget_errors()
@@ -265,8 +273,8 @@ class CommandSession:
     def send(self, data: bytes, *, has_reader: bool = False) -> bool:
         """Write all of `data` to the command's standard input. Return False if the command has stopped reading.
 
-        While the command accepts no data, this method reads the command's output and watches the connection. Set
-        `has_reader` if another thread does both.
+        While the command accepts no data, this method reads the command's output and checks that the connection is
+        alive. Set `has_reader` to skip both, if another thread is reading the output.
         """
         view = memoryview(data)
         while view:
@@ -352,7 +360,7 @@ class CommandSession:
         return self._channel.exit_status
 
     def close(self) -> None:
-        """Close the session. A program that is still running is not killed, but ends when it next writes a line."""
+        """Close the session. A command that is still running is not killed, but dies when it next writes output."""
         with suppress(ConnectionLost), _translate_connection_errors():
             self._channel.close()
 

@@ -1,13 +1,14 @@
-"""Runs sh programs in an SSH session, and reuses the session for further programs where possible.
+"""Runs sh programs as root in an SSH session, and reuses the session for further programs where possible.
 
-A new session makes the host start a login shell and sudo, which costs more than most programs do. So root's shell stays
-open in a loop, and starts a new `sh` for each program. The programs share nothing but the login.
+A new session makes the host start a login shell and sudo, which takes longer than most programs do. So root's shell
+stays open in a loop, and starts a new `sh` for each program. The programs share nothing but the login.
 
-A program is sent only after the previous one has ended, because `sh` reads ahead. A program that fails ends the
-session, since it may have left some of its input unread.
+Each `sh` reads its program from the session's standard input. A program is sent only after the previous one has ended,
+because the previous `sh` would otherwise read ahead and swallow it. A failed program ends the session, because part of
+its text may be left unread.
 
-Two random lines frame a program's output. The "greeting" is printed just before the program starts, and separates its
-output from what the login has printed. The "marker" is printed after the program has succeeded.
+Two random lines frame a program's output. The "greeting" is printed just before the program starts, and separates the
+program's output from anything that the login has printed. The "marker" is printed after the program has succeeded.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from mesosctl.transport.session import CommandSession, DeadlineExceeded, LineSpl
 from mesosctl.transport.sudo import Greeting
 
 SINGLE_PROGRAM_COMMAND = "exec sh -s"
-"""The command of a session that runs a single program, which lasts until the end of the input."""
+"""The command of a session that runs a single program. That program ends when the session's input ends."""
 PROGRAM_LOOP_COMMAND = 'while read -r marker; do sh -s || exit; echo "$marker"; done'
 """The command of a reusable session.
 
@@ -29,12 +30,16 @@ It reads a marker line before each program, and echoes that line when the progra
 START_TIMEOUT_SECONDS = 10.0
 """The seconds to wait for a program to start, before the session's input is closed.
 
-sshd may have run a forced command instead of our shell, and that command may be waiting for the end of its input.
+sshd may be configured to run a forced command instead of our shell. That command may be waiting for the end of its
+input, and would hang if the input stayed open.
 """
 
 
 def ends_with_exit(program: str) -> bool:
-    """Return whether a program ends with `exit`, so that its input can stay open for the next program."""
+    """Return whether a program ends with `exit`.
+
+    Such a program needs no end of input to stop, so the session's input can stay open for the next program.
+    """
     return program.endswith("; exit\n")
 
 
@@ -52,7 +57,7 @@ class ProgramRun:
         self._lines = LineSplitter(self._handle_line)
         self._greeting = Greeting(self._lines.feed)
         self.feed = self._greeting.feed
-        """The callback that must be given the session's output."""
+        """The callback for the session's output. Whoever owns the session must pass all output to it."""
         self._is_done = False
         self.shell_remains = False
         """Whether the session is still open after the program, and can run another."""
@@ -64,7 +69,7 @@ class ProgramRun:
 
     @property
     def output_before_start(self) -> str:
-        """What the host printed before the program began. It may explain why the program never did."""
+        """What the host printed before the greeting. This may explain why a program has not started."""
         return self._greeting.output_before_marker
 
     def run_in(self, session: CommandSession) -> int:
@@ -75,8 +80,8 @@ class ProgramRun:
         try:
             return self._run_in(session)
         finally:
-            # The idle session keeps this object alive. Release the program and the callback, which for a thousand hosts
-            # would take hundreds of MB.
+            # The idle session keeps this object alive. Release the program's text and the callback, because they would
+            # take hundreds of MB for a thousand hosts.
             self._program, self._on_line = "", lambda line: None
 
     def _run_in(self, session: CommandSession) -> int:
@@ -112,7 +117,10 @@ class ProgramRun:
         return self.has_begun
 
     def _handle_line(self, line: str) -> None:
-        """Pass on a line of output. The marker, which may follow an unfinished last line, ends the program's output."""
+        """Pass on a line of output, and detect the marker, which ends the program's output.
+
+        If the program's last line has no newline, the marker arrives at the end of that line.
+        """
         if self._is_done:
             # This line comes from a daemon that the program has started.
             return

@@ -1,9 +1,9 @@
 """Provides the sockets under SSH connections: over TCP (`Connector`), or through a ProxyCommand (`ProxyCommandSocket`).
 
-`BufferedSocket` sits between Paramiko and such a socket, or a bastion's forwarded channel. On its own, Paramiko reads
-each packet in two or three small pieces, and wakes up every 0.1 s. `BufferedSocket` reduces that to one system call per
-burst and one wake-up per minute. It also gives up on a server that stays silent during login. Any thread can close it,
-which ends every blocked read and write at once.
+`BufferedSocket` wraps one of these sockets, or a channel that a bastion forwards, before Paramiko gets it. On its own,
+Paramiko reads each packet in two or three small pieces, and wakes up every 0.1 s. `BufferedSocket` reduces that to one
+system call per burst and one wake-up per minute. The wrapper also gives up on a server that stays silent during login.
+Any thread can close the wrapper, which ends every blocked read and write at once.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class Stream(Protocol):
 class SilentPeer(OSError):
     """The server was silent for too long during login.
 
-    This is no TimeoutError, because Paramiko would retry after one.
+    This class deliberately does not derive from TimeoutError, because Paramiko retries a read after a TimeoutError.
     """
 
 
@@ -69,7 +69,7 @@ class BufferedSocket:
         self._offset = 0
         self._closed = False
         self.gave_up = False
-        """Whether a read timed out."""
+        """Whether a read has timed out during the login."""
         self.heard = time.monotonic()
         """When the last bytes arrived."""
         stream.settimeout(patience)
@@ -101,7 +101,8 @@ class BufferedSocket:
         self._offset = 0
         self.heard = time.monotonic()
         if self._tcp is not None and QUICKACK and not self._closed:
-            # The kernel falls back to delayed acknowledgements by itself; each costs a 40 ms stall of the peer.
+            # Each delayed acknowledgement stalls the peer for 40 ms. The kernel keeps switching delayed
+            # acknowledgements back on, so they are switched off again after every read.
             self._tcp.setsockopt(socket.IPPROTO_TCP, QUICKACK, 1)
 
     def send(self, data: bytes) -> int:
@@ -133,7 +134,9 @@ class BufferedSocket:
 
 
 def hang_up(sock: socket.socket) -> None:
-    """Close a socket on which other threads may be blocked. `shutdown` wakes them, which `close` alone does not."""
+    """Close a socket, and wake any threads that are blocked on it. That takes `shutdown`, because `close` wakes
+    nobody.
+    """
     with contextlib.suppress(OSError):  # not connected yet, or the peer was quicker
         sock.shutdown(socket.SHUT_RDWR)
     sock.close()
@@ -145,7 +148,8 @@ class Connector:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._dialling: set[socket.socket] = set()
-        # A connection per host stays open for the whole command, and the usual limit is 1,024 files.
+        # Raise the limit of open files, which is usually 1,024. A connection to each host stays open for the whole
+        # command.
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         with contextlib.suppress(ValueError, OSError):
             resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, OPEN_FILES_LIMIT)), hard))
@@ -199,7 +203,8 @@ class Connector:
     def _resolve(self, host: str, address: str, port: int, timeout: float) -> list[AddressInfo]:
         """Return the IP addresses of a name, or raise TransportError.
 
-        The resolver cannot be cancelled, so it runs in a thread, which is abandoned after `timeout` or an interruption.
+        The system's resolver cannot be cancelled, so it runs in a thread. That thread is abandoned after `timeout`
+        seconds, or when `stop` is called.
         """
         try:
             return _look_up_addresses(address, port, socket.AI_NUMERICHOST)
@@ -286,10 +291,13 @@ def _make_connect_error(host: str, address: str, port: int, timeout: float, erro
 
 
 MAX_ERROR_BYTES = 4096
-"""The bytes that are kept of a ProxyCommand's standard error."""
+"""How many of the last bytes of a ProxyCommand's standard error are kept."""
 
 RUN_IGNORING_SIGINT = 'trap "" INT; exec "$0" -c "$1"'
-"""Runs a ProxyCommand with SIGINT ignored. Ctrl-C would otherwise kill it before its connection is closed in order."""
+"""A shell script that runs the command `$1` in the shell `$0`, with SIGINT ignored.
+
+Ctrl-C would otherwise kill a ProxyCommand before mesosctl has closed its connection cleanly.
+"""
 
 
 class ProxyCommandSocket(socket.socket):
