@@ -1,9 +1,10 @@
-"""The results of a run, as plain data from which the screen output, the JSON output and the audit log are made.
+"""The results of a run, as plain data. The screen output, the JSON output and the audit log are made from this data.
 
 A run brings hosts to their desired state, one stage after another. A resource is one piece of that state, such as a
-file, a package or a service. The classes nest accordingly: a `Report` has a `HostReport` for each host, which has a
-`StageResult` for each stage, which has a `Result` for each resource. A `ReportListener` receives the same results while
-the run is in progress.
+file, a package or a service. The classes nest accordingly. A `Report` has a `HostReport` for each host. A `HostReport`
+has a `StageResult` for each stage, and a `StageResult` has a `Result` for each resource.
+
+A `ReportListener` receives the same results while the run is in progress.
 """
 
 from __future__ import annotations
@@ -32,9 +33,9 @@ class Status(StrEnum):
 
 
 class Action(StrEnum):
-    """What is done to a resource, for code that has to make decisions from it.
+    """What is done to a resource, in a form that code can test.
 
-    Such code must not parse `Result.message`, which is only meant for people.
+    Code must not parse `Result.message` instead, because that text is only meant for people.
     """
 
     START = "start"
@@ -67,7 +68,9 @@ class Verb(StrEnum):
 
 @frozen()
 class HostEffect:
-    """One part of a change to a resource, such as "restart zookeeper". Plans and logs are worded from these parts."""
+    """One part of a change to a resource, such as "restart zookeeper". Plans and logs join these parts into
+    sentences.
+    """
 
     verb: Verb
     target: str = ""
@@ -172,7 +175,9 @@ class Report:
 
 
 def new_run_id() -> str:
-    """Return a new id for a run. Ids sort by time, and a random suffix keeps those of different machines apart."""
+    """Return a new id for a run. Ids sort by time, and have a random suffix so that two machines never use the same
+    id.
+    """
     return f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 
 

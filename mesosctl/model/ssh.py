@@ -1,8 +1,10 @@
 """How mesosctl logs in to the hosts: the inventory's section `ssh`, and the cluster's own SSH keys.
 
-Each field made with `setting(default, kind, description)` is a key of the inventory. A cluster has two kinds of SSH
-keys of its own. With an *operator key*, a control machine (where mesosctl runs) logs in to the hosts. With the *node
-key*, the masters log in to all hosts, which Mesos' cluster start scripts need.
+Each field made with `setting(default, kind, description)` is a key of the inventory. The "control machine" is the
+machine that runs mesosctl.
+
+A cluster has two kinds of SSH keys of its own. The control machine logs in to the hosts with an *operator key*. The
+masters log in to all hosts with the *node key*, because scripts such as mesos-start-cluster.sh need that.
 """
 
 from __future__ import annotations
@@ -40,7 +42,7 @@ class Ssh:
         "Where this machine reaches a host, if not at its `address`: a public address, a forwarded port or an alias.",
         example="203.0.113.10:2201",
     )
-    """If this is None, SSH connects to the host's `entry` (the text by which the inventory lists it) at `port`."""
+    """If this is None, SSH connects to the address by which the inventory lists the host, at `port`."""
     key: Path | None = setting(
         None,
         form.FILE,
@@ -86,14 +88,14 @@ class Keys:
     """The public half of the node key."""
     node_private: Secret | None = None
     replaced: str = ""
-    """The public keys that this control machine has replaced or revoked, one a line. No host may accept them."""
+    """The public keys that this machine has replaced or revoked, one on each line. No host may accept these keys."""
     leaves_node_key: bool = False
     """Whether each host keeps the node key that it has now.
 
     A command sets this field if it could not get the node key from any master.
     """
     colleagues: tuple[str, ...] = ()
-    """The public keys of the operators who can log in to the cluster's servers.
+    """The public keys of the other operators, which the cluster's servers already accept.
 
-    A command fills this field in, so that new hosts get these keys too.
+    A command fills this field in, so that new hosts accept these keys too.
     """

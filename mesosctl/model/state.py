@@ -16,8 +16,8 @@ from mesosctl.support.frozen import frozen
 def state_home() -> Path:
     """Return the directory that holds all state folders: $MESOSCTL_STATE, or else $XDG_STATE_HOME/mesosctl.
 
-    A relative XDG_STATE_HOME is ignored, as the XDG Base Directory Specification requires. Its default is
-    ~/.local/state.
+    XDG_STATE_HOME defaults to ~/.local/state. A relative value is ignored, as the XDG Base Directory Specification
+    requires.
     """
     if override := os.environ.get("MESOSCTL_STATE"):
         return Path(override).absolute()
@@ -30,7 +30,7 @@ def state_home() -> Path:
 def read_lines_or_empty(path: Path) -> list[str]:
     """Return the lines of a file, or an empty list if the file is missing or cannot be read.
 
-    This is meant for files that a later run writes again, so that losing one is not an error.
+    Use this only for files that a later command writes again, so that losing such a file does no harm.
     """
     try:
         return path.read_text(encoding="utf-8", errors="replace").splitlines()
@@ -51,40 +51,42 @@ class ClusterState:
 
     @property
     def record(self) -> Path:
-        """The newest cluster record (what the servers remember about their cluster) that this machine has seen."""
+        """This machine's copy of the cluster record, in which the cluster's servers store their list of hosts and
+        more.
+        """
         return self.folder / "record.json"
 
     @property
     def machine(self) -> Path:
-        """The file with the random token by which this machine recognizes its own changes in the cluster record.
+        """A random token for this machine. It marks this machine's changes in the cluster record's history.
 
-        Like all hidden files in the folder, it is not exported.
+        Like all hidden files in the folder, this file is not exported.
         """
         return self.folder / ".machine"
 
     @property
     def inventories(self) -> Path:
-        """The paths of the inventory files that have been used for this cluster on this machine, one a line."""
+        """The paths of the inventory files that have been used for this cluster on this machine, one on each line."""
         return self.folder / ".inventories"
 
     @property
     def imported(self) -> Path:
-        """The file that names the inventory for which `state import` was run.
+        """The path of the inventory that `mesosctl state import` has filled this folder for.
 
-        The file is deleted at the next contact with a cluster.
+        The file is deleted when mesosctl next contacts the cluster.
         """
         return self.folder / ".imported"
 
     @property
     def borrowed_key(self) -> Path:
-        """The public half of an operator's SSH key that came with `state import`, and so belongs to another machine."""
+        """The public half of another operator's SSH key, which came to this machine with `mesosctl state import`."""
         return self.folder / ".borrowed-key"
 
     @property
     def members(self) -> Path:
-        """The routes to the cluster's servers (see `format_route`), one a line.
+        """The routes to the cluster's servers (see `format_route`), one on each line.
 
-        The file exists only if the cluster shares its name with another one, or if mesosctl chose its name.
+        The file tells clusters apart. It exists only if several clusters have this name, or if mesosctl chose the name.
         """
         return self.folder / "members"
 
@@ -121,7 +123,7 @@ class ClusterState:
 
     @property
     def replaced_keys(self) -> Path:
-        """The public halves of the SSH keys that this machine has replaced, one a line."""
+        """The public halves of the SSH keys that this machine has replaced, one on each line."""
         return self.folder / "replaced_keys"
 
     @property
@@ -146,17 +148,17 @@ class ClusterState:
 
     @property
     def secret_keys(self) -> Path:
-        """The keys that encrypt the secrets of apps, one a line."""
+        """The keys that encrypt the secrets of apps, one on each line."""
         return self.folder / "secret-keys"
 
     @property
     def revisions(self) -> Path:
-        """Which content of the inventory and its files was last exported or imported, as JSON."""
+        """Identifies the versions of the inventory and its files that were last exported or imported, as JSON."""
         return self.folder / "revisions.json"
 
     @property
     def audit(self) -> Path:
-        """The audit log: one JSON object a line."""
+        """The audit log, with one JSON object on each line."""
         return self.folder / "audit.jsonl"
 
     def drain(self, host: str) -> Path:
@@ -193,5 +195,5 @@ def format_route(address: str, ssh_address: str | None, jump: str | None) -> str
 
 
 def is_noted(inventory: Path, list_file: Path) -> bool:
-    """Return whether `list_file`, which has one path a line, contains the path of this inventory."""
+    """Return whether `list_file`, which has one path on each line, contains the path of this inventory."""
     return os.path.realpath(inventory) in read_lines_or_empty(list_file)

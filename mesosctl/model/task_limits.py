@@ -1,7 +1,7 @@
-"""The inventory's section `tasks`: the limits with which agents keep Mesos tasks from exhausting a host.
+"""The inventory's section `tasks`, whose limits keep Mesos tasks from exhausting a host.
 
-They apply to the agents of the bundled runtime, which is mesosctl's own implementation of Mesos. Each field made with
-`setting(default, kind, description)` is a key of the inventory.
+Only the agents of mesosctl's own implementation of Mesos enforce these limits. Each field made with `setting(default,
+kind, description)` is a key of the inventory.
 """
 
 from __future__ import annotations

@@ -1,15 +1,13 @@
 """The vault: the certificates and passwords of a cluster with `secure: true`, as immutable values.
 
-The package `security/` creates, stores and rotates them. This module holds the data, and answers questions about it.
+The package `security/` creates, stores and rotates these secrets. This module holds the data, and answers questions
+about it. Every machine on which an operator runs mesosctl has its own copy of the vault.
 
-- An *authority* is a certificate authority (CA) that mesosctl has created for the cluster.
-- A *generation* is one CA together with one set of passwords. A *rotation* replaces the generation. While it is in
-  progress, the vault holds both the old and the new generation.
-- A *principal* is the name under which a person or a program logs in to Mesos or Marathon.
-- A *server* runs ZooKeeper, a master or Marathon, and gets secrets that a host with only an agent does not get.
-- A *holder* is the name under which a certificate is filed: a host name, an `agent_principal` or an
-  `ingress_principal`.
-- A *control machine* is a machine on which mesosctl runs. Each has its own copy of the vault.
+A *generation* is one certificate authority (CA) together with one set of passwords. A *rotation* replaces the
+generation. While a rotation is in progress, the vault holds both the old and the new generation.
+
+A *server* is a host that runs ZooKeeper, a master or Marathon. Servers get secrets that are valid in the whole cluster.
+A host with only an agent gets only secrets of its own.
 """
 
 from __future__ import annotations
@@ -25,28 +23,29 @@ from typing import NamedTuple
 from mesosctl.support.frozen import frozen
 
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
-"""The principals of people and their tools, of agents, and of Marathon when it registers as a Mesos framework."""
+"""The principals (login names) of people and their tools, of agents, and of Marathon as a Mesos framework."""
 METRICS = "mesosctl-metrics"
 """The principal of Prometheus. A host also uses it to check the health of its own agent."""
 NAMES = "mesosctl-names"
 """The principal with which the agents' hosts read the DNS names of apps."""
 SEED = "seed"
-"""The key in `Generation.passwords` under which a seed is stored (see `Generation.seed`).
+"""The key in `Generation.passwords` for the secret from which further passwords are derived.
 
-Only a generation that was recovered from the hosts stores its seed. The others derive it.
+Normally that secret is itself derived from the CA's private key, and is not stored. It is stored only in a generation
+that was recovered from the hosts, because the CA's key is then lost.
 """
 
 OBTAIN = (
     "run `mesosctl state export FILE` on a machine that has the current ones, and `mesosctl state import FILE` here. "
     "If no machine or backup has them: mesosctl recover secrets"
 )
-"""The advice in error messages for a control machine that lacks the cluster's secrets."""
+"""The advice in error messages if this machine lacks the cluster's secrets."""
 
 OBTAIN_KEY = (
     "run `mesosctl state export FILE` on a machine that has the key, and `mesosctl state import FILE` here; once is "
     "enough until the next rotation. If no machine or backup has it: mesosctl recover secrets"
 )
-"""The advice in error messages for a control machine that lacks the CA's private key."""
+"""The advice in error messages if this machine lacks the CA's private key."""
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END")
 _CA_NAME_SUFFIX = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
@@ -61,7 +60,7 @@ def agent_principal(host: str) -> str:
 def ingress_principal(host: str) -> str:
     """Return the principal with which a host's ingress (its HTTP proxy for apps) logs in to Marathon.
 
-    It is also the holder of the ingress' certificate.
+    The ingress' certificate is stored under this name too.
     """
     return f"ingress@{host}"
 
@@ -77,7 +76,7 @@ class Authority(NamedTuple):
 # Cached, because all hosts usually send the same text.
 @functools.lru_cache(maxsize=16)
 def parse_authorities(pem: str) -> tuple[Authority, ...]:
-    """Return the CAs in a PEM text that mesosctl has created, and skip all other certificates.
+    """Return the CAs in a PEM text, skipping every certificate that is not a CA created by mesosctl.
 
     The text may lack its line breaks. If any certificate is not valid base64, the result is empty.
     """
@@ -109,9 +108,7 @@ class Certified:
 
     identity: Identity = field(repr=False)
     keystore: str = field(repr=False)
-    """The certificate, its key and the trusted CAs for Marathon, as PKCS #12 in base64, or "" if there is no
-    keystore.
-    """
+    """Marathon's PKCS #12 keystore in base64, or "". It contains the certificate, its key and the trusted CAs."""
     names: tuple[str, ...]
     """Names and addresses that the certificate is for."""
     until: float
@@ -125,7 +122,9 @@ class Generation:
     made: float
     """When the generation was created, in seconds since the epoch."""
     authority: Identity = field(repr=False)
-    """The CA. Its key is "" if the generation was recovered from the hosts, because they never get that key."""
+    """The CA. If the generation was recovered from the hosts, the private key is "", because hosts never get that
+    key.
+    """
     passwords: Mapping[str, str] = field(repr=False, hash=False)
     """The password of each principal."""
     zookeeper: str = field(repr=False)
@@ -135,8 +134,9 @@ class Generation:
     def seed(self) -> str:
         """The secret from which the passwords of agents and Prometheus are derived. It is never sent to an agent.
 
-        Because those passwords are derived, every control machine computes the same ones. They also need not be stored
-        in the vault's file, from which an earlier release of mesosctl could drop them when it rewrites the file.
+        Deriving those passwords has two advantages. Every operator's machine computes the same passwords. And they need
+        not be stored in the vault's file, where an earlier release of mesosctl would drop them when it rewrites the
+        file.
         """
         return self.passwords.get(SEED) or _derive_secret(self.authority.key or self.passwords[MARATHON], SEED)
 
@@ -145,24 +145,24 @@ class Revocation(NamedTuple):
     """A host that has left the cluster, and its certificates, which are no longer accepted."""
 
     host: str
+    """The host's name. If only the host's ingress is revoked, this is its `ingress_principal`."""
     certificates: tuple[str, ...]
     """The SHA-256 fingerprints of the host's certificates."""
-    # Both types are allowed, because JSON writes 0 and 0.0 differently, and the masters' files must be the same
-    # whichever control machine writes them.
+    # The type is not just `float`, because JSON writes 0 and 0.0 differently. This value ends up in files on the
+    # masters, and those files must be identical whichever machine writes them.
     exposed: int | float
-    """A time, or 0 if the host never had the servers' secrets.
+    """The creation time of the newest generation whose server secrets the host may know, or 0 if it never was a server.
 
-    The time is `Generation.made` of the newest generation when the host left. So the host may know that generation and
-    all older ones.
+    That is `Generation.made` of the newest generation at the time when the host left.
     """
 
 
 def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
     """Merge lists of revocations, keeping the order in which they first appear.
 
-    Two revocations describe the same departure if they have the same host and share a certificate, or if neither has
-    one. They are then combined. A departure that two control machines have both recorded must count only once, because
-    the number of a host's revocations determines its passwords (see `Vault.derive_passwords`).
+    Two revocations are combined if they describe the same departure of a host. That is the case if they have the same
+    host, and either share a certificate or both have no certificates. A departure must count only once, because the
+    number of a host name's revocations goes into its passwords (see `Vault.derive_passwords`).
     """
     merged: list[Revocation] = []
     index_by_key: dict[tuple[str, str], int] = {}
@@ -188,10 +188,10 @@ class Issued(NamedTuple):
     """
 
     holder: str
-    """The certificate's key in `Vault.hosts`."""
+    """The name under which `Vault.hosts` stores the certificate."""
     fingerprint: str
     authority: str
-    """The fingerprint of the CA that was in use."""
+    """The fingerprint of the CA that was in use when the certificate was issued."""
 
 
 def drop_revoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
@@ -205,9 +205,9 @@ class Held:
     """The certificates and keys that are installed on a host, as PEM. Nothing about them has been verified."""
 
     own: tuple[str, ...] = field(default=(), repr=False)
-    """The certificate and key that each of Mesos, ZooKeeper and the node exporter has.
+    """The host's own certificate and key, once for each program that has a copy: Mesos, ZooKeeper, the node exporter.
 
-    These copies are equal unless their installation was interrupted.
+    The copies are equal unless their installation was interrupted.
     """
     ingress: str = field(default="", repr=False)
     keystore: str = field(default="", repr=False)
@@ -218,19 +218,21 @@ class Held:
 class Vault:
     """All secrets of a secured cluster.
 
-    The first generation is in use: its CA signs certificates, and clients use its passwords. Servers accept all
-    generations, and the znodes that masters and Marathon create are owned by the ZooKeeper passwords of all
-    generations.
+    The first generation is the one in use: its CA signs certificates, and clients use its passwords. Servers accept the
+    certificates and passwords of all generations. Likewise, the ZooKeeper password of every generation gives access to
+    the znodes that masters and Marathon create.
     """
 
     generations: tuple[Generation, ...]
     hosts: Mapping[str, Certified] = field(hash=False)
-    """The hosts' certificates, by holder.
+    """The hosts' certificates. Each key is called the certificate's *holder*.
 
-    The holder is the host name for a server, and the `agent_principal` for a host with only an agent.
+    For a server, the holder is the host's name, such as `m1`. For a host with only an agent it is `agent@a1`, and for
+    an ingress' certificate `ingress@m1`.
 
-    A host that is filed under both names was once a server. Both certificates are kept until the next rotation, because
-    the host may know the servers' secrets until then, and because a rollback needs the former certificate.
+    A host that has both `NAME` and `agent@NAME` was once a server, and is now only an agent. Both certificates are kept
+    until the next rotation. Until then the host may know the servers' secrets, and a rollback needs the former
+    certificate.
     """
     keystore: str = field(repr=False)
     """The password of Marathon's keystores."""
@@ -240,9 +242,9 @@ class Vault:
     """The fingerprints of the authorities that rotations have replaced."""
     revoked: tuple[Revocation, ...] = ()
     issued: tuple[Issued, ...] = ()
-    """The certificates that the cluster's servers have recorded as issued.
+    """All certificates that were issued, according to the list that the cluster's servers keep.
 
-    This may be more than `hosts` has, which lacks the certificates of hosts that this machine has not yet contacted.
+    The list may be longer than `hosts`, because this machine may not have contacted every host yet.
     """
 
     @property
@@ -255,16 +257,16 @@ class Vault:
         return self.hosts.get(agent_principal(host)) or self.hosts.get(host)
 
     def is_confined(self, host: str) -> bool:
-        """Whether a host has only ever had the secrets of its own agent."""
+        """Whether a host has always been only an agent, and so has never had the servers' secrets."""
         holders = self.holders
         return agent_principal(host) in holders and host not in holders
 
     def derive_passwords(self, principal: str) -> tuple[str, ...]:
         """Return a principal's password in each generation, beginning with the generation in use.
 
-        The principal is `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal`. The passwords also depend
-        on how many hosts with the same name have been revoked. So a new host that takes the name of a removed host gets
-        different passwords.
+        The principal is a service's, such as `METRICS`, or belongs to one host's agent or ingress. A host's passwords
+        also depend on how many hosts with the same name have been revoked. So a new host that takes the name of a
+        removed host gets different passwords.
         """
         predecessors = sum(
             principal in (revocation.host, agent_principal(revocation.host)) for revocation in self.revoked
@@ -273,7 +275,7 @@ class Vault:
 
     @property
     def exposed_to(self) -> tuple[str, ...]:
-        """The hosts that are no longer servers, but may know servers' secrets that are still valid.
+        """The hosts that are no longer servers, but may know server secrets that are still valid.
 
         These hosts now run only an agent, or have been removed.
         """
@@ -289,12 +291,15 @@ class Vault:
 
     @property
     def is_recovering(self) -> bool:
-        """Whether a rotation is replacing an authority whose key is lost."""
+        """Whether a rotation is replacing a CA whose private key is lost."""
         return not self.generations[0].authority.key and bool(self.newest.authority.key)
 
     @property
     def signer(self) -> Identity | None:
-        """The authority that issues certificates; None if this machine lacks its key."""
+        """The CA that signs new certificates, or None if this machine has no CA's private key.
+
+        It is the CA in use, or the newest CA if the key of the CA in use is lost.
+        """
         candidates = (self.generations[0].authority, self.newest.authority)
         return next((authority for authority in candidates if authority.key), None)
 
@@ -314,7 +319,7 @@ class Vault:
 
     @property
     def trusted(self) -> str:
-        """The certificates of all authorities, as PEM."""
+        """The certificates of the CAs of all generations, as PEM."""
         return "".join(generation.authority.certificate for generation in self.generations)
 
 

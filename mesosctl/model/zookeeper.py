@@ -42,7 +42,8 @@ class Credentials:
 class TlsPhase(IntEnum):
     """How far the ZooKeeper servers have switched to TLS for the connections among themselves.
 
-    Clients can use TLS from `ACCEPTED` on.
+    A running ensemble goes through these phases in order, so that restarted servers can always talk to the others. In
+    `ACCEPTED` and the later phases, clients can use TLS too.
     """
 
     OFF = 0
@@ -103,6 +104,9 @@ class Zookeeper:
 
     # The remaining fields are not keys of the inventory. They describe a change that is in progress.
     other_logins: tuple[Credentials, ...] = ()
-    """Further credentials that own the znodes of Mesos and Marathon while ZooKeeper's password is being replaced."""
+    """While ZooKeeper's password is being replaced, the credentials that are not in use but must also keep working.
+
+    The znodes of Mesos and Marathon give access to these credentials too.
+    """
     tls_phase: TlsPhase | None = None
-    """The phase that the servers are really in, or None if it is the phase that the inventory implies."""
+    """The phase to configure during a switch to or from TLS. With None, the final phase follows from the inventory."""

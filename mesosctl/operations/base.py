@@ -1,4 +1,13 @@
-"""The interface of an operation, and a ready-made operation that only takes hosts through steps."""
+"""The interface of an *operation*, which is one command's change to a cluster, such as `bootstrap` or `remove`.
+
+An operation makes a `Plan`, and later applies it. The *runner* (`runner.perform`) drives every operation. It locks the
+hosts, gathers what they report about themselves (the *survey*), runs the safety checks, and asks the operator to
+confirm the plan. The operation reaches the cluster through a *context*, which also says which hosts are selected.
+
+Most changes consist of *steps*. A step is one stage of an installation, such as `configure`, together with the files,
+packages and services that each host must have after that stage. `StepsOperation` is a ready-made operation that only
+applies steps.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +24,12 @@ from mesosctl.operations.context import ClusterReader, ClusterWriter
 from mesosctl.tasks import Effect
 
 Precondition = Callable[[ClusterReader], None]
-"""Raises MesosctlError if the surveyed cluster is in no state to plan an operation."""
+"""A function that raises MesosctlError if the cluster's state does not allow an operation to be planned."""
 
 
 @dataclass(frozen=True, slots=True)
 class PlannedRun:
-    """Steps that the selected hosts of a context will take, or undo with `revert`."""
+    """Steps that will be applied to the hosts that `context` selects. With `revert`, the steps will be undone."""
 
     context: ClusterReader
     steps: Sequence[Step]
@@ -28,12 +37,12 @@ class PlannedRun:
 
     @property
     def installs(self) -> bool:
-        """Whether hosts get anything from the inventory."""
+        """Whether the steps install or configure anything, rather than only starting or removing services."""
         return bool(self._installing_steps)
 
     @property
     def configures(self) -> bool:
-        """Whether hosts get their roles, with the configuration of ZooKeeper, Mesos and Marathon."""
+        """Whether the steps write the configuration of ZooKeeper, Mesos and Marathon, and so give hosts their roles."""
         return self.installs and any(step.stage.name == hooks.CONFIGURE for step in self.steps)
 
     @property
@@ -55,17 +64,20 @@ class Plan:
     """What an operation will do. Operations add fields of their own."""
 
     pending: bool = True
-    """False if there is nothing to do."""
+    """Whether there is anything to do."""
     question: str = ""
     """What the operator has to confirm, or "" if the operation needs no confirmation."""
     answer: str = ""
-    """A word that the operator has to type instead of yes."""
+    """A word that the operator has to type to confirm, or "" if a yes is enough."""
     changes: Sequence[PlannedRun] = ()
-    """Everything that the operation will write to hosts. The runner checks all of it before the first change."""
+    """Everything that the operation will write to hosts. The runner checks all these runs before it starts any."""
     changes_this_machine: bool = False
-    """Whether there is something to do even if no host has to change."""
+    """Whether the operation changes the machine that runs mesosctl, and so has work even if no host has to change."""
     steps: Sequence[Step] = ()
-    """The steps of the first change, in the order in which they run. Empty unless the plan is to show their dry run."""
+    """The steps of `changes[0]`, in the order in which they run.
+
+    An operation sets this field only if it wants to show the operator a dry run of these steps.
+    """
     report: Report | None = None
     """The dry run of those steps, if one was made."""
 
@@ -75,7 +87,7 @@ class Plan:
         return any(change.configures for change in self.changes)
 
     def fields(self) -> dict[str, Any]:
-        """Return the fields by name, to build a plan of a class that has more of them."""
+        """Return the fields by name, so that they can be copied into an instance of a subclass."""
         return {field.name: getattr(self, field.name) for field in fields(self)}
 
 
@@ -84,27 +96,37 @@ class Outcome:
     """What an operation has done. Operations add fields of their own."""
 
     report: Report | None = None
-    """The run whose summary and exit code stand for the whole operation, if there is one."""
+    """The report whose summary and exit code stand for the whole operation, if there is such a report."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Impact:
-    """What a plan means for apps and jobs. `mesosctl.operations.dependents` checks that nothing else affects them."""
+    """What a plan means for the apps and jobs that run on the cluster.
+
+    The operation declares the effects that it intends. `mesosctl.operations.dependents` then checks that the apps and
+    jobs suffer no other effects.
+    """
 
     applies: Cluster | None = None
-    """The cluster that the selected hosts are configured for. Whatever it takes away from apps must be accepted."""
+    """The cluster that the operation will configure the selected hosts for, or None if it configures no host.
+
+    If this cluster lacks something that apps use, the operator has to accept that explicitly.
+    """
     stages: Collection[str] | None = None
-    """The stages that apply that cluster, or None for all."""
+    """The names of the stages that will be applied for that cluster, or None for all stages."""
     leaving: Collection[str] = ()
-    """The hosts that the plan gives up. `applies` has their successors."""
+    """The hosts that will leave the cluster. Any hosts that replace them are in `applies`."""
     ends: Collection[str] = ()
-    """The roles that no host will have any more, as the plan announces."""
+    """The roles that no host will have afterwards. The plan tells the operator so."""
     interrupted: Collection[str] = ()
-    """The apps and pods that will stop or lose instances, as the plan announces."""
+    """The apps and pods that will stop or lose instances. The plan tells the operator so."""
     replaces_authority: bool = False
-    """Whether servers get certificates that their present clients do not trust."""
+    """Whether servers get certificates from a new CA, which their present clients do not trust."""
     is_watched: bool = True
-    """False if Marathon cannot be asked afterwards: the plan stops it, or changes the login to its hosts."""
+    """Whether Marathon is asked afterwards if the apps still work.
+
+    It is False if that is impossible, because the plan stops Marathon or changes the SSH login to Marathon's hosts.
+    """
 
     def includes(self, stage: str) -> bool:
         return self.stages is None or stage in self.stages
@@ -115,27 +137,37 @@ R = TypeVar("R", bound=Outcome)
 
 
 class Operation(ABC, Generic[P, R]):
-    """One command's change to a cluster. If it is interrupted anywhere, performing it again must finish it.
+    """One command's change to a cluster. If it is interrupted at any point, running it again must finish the change.
 
-    `runner.perform` calls `preconditions`, `plan`, `impact`, `check`, `preview` and `apply`, in this order. Only
-    `apply` gets a context that can write.
+    `P` is the type of the operation's plan, and `R` is the type of its outcome. The runner calls `preconditions`,
+    `plan`, `impact`, `check`, `preview` and `apply`, in this order. Only `apply` gets a context that can write.
     """
 
     action: str
     """The operation's name in locks, reports and the audit log."""
     may_shrink = False
-    """Whether it applies an inventory from which all hosts but a single server may have been deleted."""
+    """Whether the operation accepts an inventory that lists only one server of a larger cluster.
+
+    Otherwise such an inventory is refused, because the server probably belongs to another cluster.
+    """
     shows_left_out = False
-    """Whether the operator is told of the defaults that the cluster cannot have."""
+    """Whether the operator is told which default settings are not applied because the cluster cannot support them."""
     works_without_vault = False
-    """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. The
-    operation's command must then have `--accept`."""
+    """Whether the operation can run although this machine lacks a secured cluster's current certificates and passwords.
+
+    The operator must still agree to that, so the operation's command must have the option `--accept`.
+    """
     tries_proxy = False
-    """Whether its `check` tests the proxy. Otherwise the runner does, if a host's proxy settings would change."""
+    """Whether the operation's `check` tests the proxy.
+
+    If not, the runner tests the proxy whenever a host's proxy settings would change.
+    """
     accepts_with = "bootstrap"
-    """The command whose `--accept` overrides its refusals, or "" if there is none."""
+    """The command that a failed safety check suggests for `--accept`, or "" if the operator cannot override the
+    checks.
+    """
     accepts: Sequence[str] = ()
-    """The ids of refusals that do not concern it."""
+    """The ids of safety checks that must not stop this operation, because they forbid the very thing that it is for."""
     when_interrupted = ""
     """The message after Ctrl-C, for an operation that cannot be resumed."""
 
@@ -148,7 +180,7 @@ class Operation(ABC, Generic[P, R]):
         return ()
 
     def preconditions(self) -> Sequence[Precondition]:
-        """Return what the surveyed cluster must satisfy before `plan` is called."""
+        """Return the functions that check the cluster's state after the survey, before `plan` is called."""
         return ()
 
     @abstractmethod
@@ -156,17 +188,23 @@ class Operation(ABC, Generic[P, R]):
         """Find out what has to be done, and change nothing. Raises RefusedError if it must not be done."""
 
     def impact(self, plan: P, context: ClusterReader) -> Impact:
-        """Return what the plan means for apps. By default its steps apply the inventory, and all apps keep working."""
+        """Return what the plan means for apps and jobs.
+
+        The default is that the plan's steps configure hosts as the inventory declares, and that all apps keep working.
+        """
         installing = {step.stage.name for step in plan.steps if step.effect is Effect.INSTALL}
         return Impact(applies=context.cluster, stages=installing)
 
     def check(self, plan: P, context: ClusterReader) -> None:
-        """Raise RefusedError for dangers that only this operation has. The runner adds the checks of its stages."""
+        """Raise RefusedError for dangers that are specific to this operation.
+
+        The runner itself runs the general safety checks for the plan's steps.
+        """
 
     def preview(self, plan: P, context: ClusterReader) -> P:
         """Return the checked plan with a dry run of its steps.
 
-        There is none if nobody would read it, because it doubles the time.
+        A dry run doubles the operation's time, so it is skipped if nobody would read it.
         """
         lacks_dry_run = plan.steps and not plan.report
         return add_dry_run(plan) if context.shows_preview and lacks_dry_run else plan
@@ -178,14 +216,18 @@ class Operation(ABC, Generic[P, R]):
 
 @dataclass(kw_only=True)
 class StepsOperation(Operation[Plan, Outcome]):
-    """Takes the selected hosts through steps in one run."""
+    """An operation that applies steps to the selected hosts in a single run, or undoes them with `revert`."""
 
     action: str
     steps: Sequence[Step]
     question: str = ""
     revert: bool = False
     known_impact: Impact | None = None
-    """Replaces the default for steps that do not apply the inventory, although they have the names of its stages."""
+    """If set, `impact` returns this instead of the default.
+
+    That is needed for steps that reuse the names of the usual stages, but do not configure hosts as the inventory
+    declares.
+    """
 
     def plan(self, context: ClusterReader) -> Plan:
         return plan_steps(context, self.steps, self.question, revert=self.revert)
@@ -199,12 +241,12 @@ class StepsOperation(Operation[Plan, Outcome]):
 
 
 def plan_steps(context: ClusterReader, steps: Sequence[Step], question: str, *, revert: bool = False) -> Plan:
-    """Return the plan to take the selected hosts through steps, or to undo them with `revert`."""
+    """Return a plan that applies the steps to the selected hosts, or undoes them with `revert`."""
     return Plan(question=question, changes=[PlannedRun(context, steps, revert)], steps=steps[::-1] if revert else steps)
 
 
 def add_dry_run(plan: P) -> P:
-    """Return the plan with a dry run of its first change, which also shows whether there is anything to do."""
+    """Return the plan with a dry run of `changes[0]`. The dry run also decides whether the plan is `pending`."""
     change = plan.changes[0]
     report = change.context.dry_run_steps(change.steps, revert=change.revert, diff=change.context.diff)
 

@@ -1,11 +1,15 @@
 """How an operation reaches its cluster: a `ClusterReader` while it plans, and a `ClusterWriter` while it applies.
 
-A reader has no method that applies steps or resources, rewrites the inventory or records a change, and the `Run` that
-it opens has none either. So mypy rejects a plan that calls one of them, directly or through a helper.
+An *operation* is one command's change to a cluster. It begins with a *survey*, which connects to the hosts and gathers
+their *facts*: what each host reports about itself. The operation then makes one or more *runs*. A run is one pass over
+the selected hosts, and reuses the survey's facts and connections while they are current. Most runs apply *steps*, and
+each step takes the hosts through one stage of an installation. A *refusal* is a failed safety check, and stops the
+operation.
 
-The types do not cover what a shell script or a request does. A plan can send its own script to a host (`engine.probe`,
-`Run.connection`, `connect`), and the clients of `apis` also have methods that write. Whoever uses these in a plan must
-only read with them. Nor do the types protect the control machine, where planning fills caches.
+A reader has no method that applies steps, rewrites the inventory or records a change. So mypy rejects a plan that tries
+to do any of that. The types cannot see inside a shell script or an HTTP request, however. A plan can run its own script
+on a host, and the clients from `apis` have methods that write. A plan must use these only for reading. Planning may
+also fill caches on the machine that runs mesosctl (the *control machine*).
 """
 
 from __future__ import annotations
@@ -43,7 +47,7 @@ if TYPE_CHECKING:
     from mesosctl.operations.bundles.offline import BundleSource
 
 CONTROL_MACHINE = "(control machine)"
-"""Stands for a host where the audit log lists a changed inventory or key."""
+"""The audit log lists each change under a host. This name is used for local changes, such as an edited inventory."""
 
 Reader = TypeVar("Reader", bound="ClusterReader")
 """For a function that returns a writer if it is given one, and otherwise a reader."""
@@ -66,7 +70,7 @@ def open_apis_over_ssh(cluster: Cluster) -> ClusterApis:
 class ClusterReader:
     """A cluster, the hosts that are selected in it, and the means to examine them.
 
-    `on`, `accepting` and the `with_…` methods return a copy of the same class, which shares the survey.
+    The methods `on`, `accepting` and `with_…` return a copy of the same class. All copies share one survey.
     """
 
     cluster: Cluster
@@ -78,22 +82,24 @@ class ClusterReader:
     events: Events = field(default_factory=Events)
     """Shows progress and warnings, and asks questions."""
     accepted: Accepted = field(default_factory=Accepted)
-    """The refusals that do not stop the operation."""
+    """The refusals that do not stop the operation, for example because the operator has passed `--accept`."""
     works_without_vault: bool = False
-    """See `Operation.works_without_vault`."""
+    """Whether the operator may agree to go on although this machine lacks a secured cluster's current secrets."""
     makes_ssh_keys: bool = True
-    """False if the operation has chosen the SSH keys to install."""
+    """Whether a run generates the cluster's SSH keys if necessary. False if the operation has chosen the keys
+    itself.
+    """
     shows_preview: bool = False
     """Whether somebody will read the plan before it is applied."""
     defers_downloads: bool = False
-    """Whether tarballs are downloaded only once a run writes, because the plan may never be applied."""
+    """Whether to put off downloading tarballs until a run changes hosts, because the plan may never be applied."""
     diff: bool = False
     """Whether the operator wants to see diffs."""
     connect: Callable[[Cluster], Transport] = connect_over_ssh
     open_apis: Callable[[Cluster], ClusterApis] = open_apis_over_ssh
     survey: Survey = field(default_factory=Survey)
     opened_bundles: dict[Path, BundleSource] = field(default_factory=dict)
-    """The cache of `source`, which all copies share."""
+    """The cache for the property `source`. All copies of this object share the cache."""
 
     # Copies for other hosts, or for another state of the cluster
 
@@ -106,9 +112,9 @@ class ClusterReader:
         return replace(self, cluster=cluster, limit=Limit(hosts=cluster.hosts, stages=None))
 
     def with_inventory(self, text: bytes) -> Self:
-        """Return a copy for the cluster that an edited inventory declares. The file is not written.
+        """Return a copy for the cluster that `text`, an edited inventory, declares. The file is not written.
 
-        That cluster has the keys and secrets that this machine has now.
+        The new cluster gets the keys and secrets that this machine has now.
         """
         loaded = read_bytes(self._add_cluster_name(text), self.cluster.path)
         if loaded.cluster is None:
@@ -118,7 +124,7 @@ class ClusterReader:
         return self.with_cluster(cluster).with_resolved_cluster()
 
     def with_resolved_cluster(self) -> Self:
-        """Return a copy whose cluster is resolved with the facts that the survey has now."""
+        """Return a copy whose cluster is completed with the survey's current facts, such as the hosts' addresses."""
         cluster = resolve_cluster(self.cluster, self.facts)
         self.survey.adopt_resolved_cluster(self.cluster, cluster)
 
@@ -130,7 +136,10 @@ class ClusterReader:
         return replace(self, cluster=replace(self.cluster, keys=keys), makes_ssh_keys=False)
 
     def accepting(self, *ids: str) -> Self:
-        """Return a copy in which these refusals stop nothing, because they forbid what the operation is for."""
+        """Return a copy that ignores the refusals with these ids.
+
+        An operation uses this for the safety checks that forbid the very thing that the operation is for.
+        """
         return replace(self, accepted=self.accepted.with_waived(*ids))
 
     # What is known
@@ -152,7 +161,7 @@ class ClusterReader:
 
     @property
     def source(self) -> BundleSource | None:
-        """The bundle that packages come from, or None if the hosts have package sources."""
+        """The offline bundle that packages come from, or None if the hosts download packages from repositories."""
         path = self.cluster.bundle
         if not path:
             return None
@@ -168,9 +177,9 @@ class ClusterReader:
     def gather_facts(
         self, hosts: Sequence[Host], witnesses: Sequence[Host] = (), *, lock: ClusterLock | None = None
     ) -> None:
-        """Add the facts of `hosts` and `witnesses` to the survey. With a `lock`, `hosts` are locked as well.
+        """Add the facts of `hosts` and `unlocked_hosts` to the survey. With a `lock`, `hosts` are locked as well.
 
-        Raises RefusedError if another operation has locked one of them.
+        Raises RefusedError if another operation has locked one of the hosts.
         """
         self.survey.expire()
         unlocked = {host.name for host in witnesses} - {host.name for host in hosts}
@@ -181,7 +190,11 @@ class ClusterReader:
             self.survey.gather(run, unlocked=unlocked)
 
     def check_identity(self, *, may_shrink: bool = True) -> None:
-        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine is out of date."""
+        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine's secrets are out of
+        date.
+
+        With `may_shrink`, the inventory may list only one server of a larger cluster.
+        """
         refusals = identity.find_refusals(self.cluster, self.facts, self.accepted, may_shrink=may_shrink)
         if self.works_without_vault:
             refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
@@ -201,9 +214,9 @@ class ClusterReader:
                 workflow.check_and_prepare(run, steps, Mode(write=False, revert=revert), self._workflow_inputs())
 
     def dry_run_steps(self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False) -> Report:
-        """Return what the steps would change on the selected hosts, also after Ctrl-C.
+        """Return what the steps would change on the selected hosts. After Ctrl-C, the report so far is returned.
 
-        Raises RefusedError if the safety checks refuse them.
+        Raises RefusedError if the safety checks refuse the steps.
         """
         with self._open_run(ApplyingRun, steps) as run:
             workflow.run_steps(run, steps, Mode(write=False, revert=revert, diff=diff), self._workflow_inputs())
@@ -212,7 +225,10 @@ class ClusterReader:
         return run.report
 
     def compare_with_steps(self, steps: Sequence[Step], cluster: Cluster) -> Report:
-        """Return how the selected hosts differ from the steps' resources for `cluster`, without any safety check."""
+        """Return how the selected hosts differ from the state that the steps would give them in `cluster`.
+
+        Nothing is changed, and no safety check is run.
+        """
         with self._open_run(ApplyingRun) as run:
             run.gather()
             workflow.run_stages(run, steps, Mode(write=False), cluster=cluster)
@@ -221,11 +237,11 @@ class ClusterReader:
     # Other questions to the cluster
 
     def open_run(self, *, transport: Transport | None = None) -> AbstractContextManager[Run]:
-        """Open a run that asks the selected hosts questions. It may log in with another `transport`."""
+        """Open a read-only run on the selected hosts. Pass a `transport` to use other connections than the survey's."""
         return self._open_run(Run, transport=transport)
 
     def log_in(self, transport: Transport) -> Report:
-        """Log in to the selected hosts with another transport, and do nothing else there."""
+        """Test whether `transport` can log in to the selected hosts, and return the report."""
         with self.open_run(transport=transport) as run:
             run.on_hosts("login", run.hosts, lambda host: run.connection(host).close())
         return run.report
@@ -301,19 +317,27 @@ class ClusterReader:
         )
 
     def _add_cluster_name(self, text: bytes) -> bytes:
-        """Return the inventory with the cluster's name. Without it, other masters would mean another cluster."""
+        """Return the inventory's text with the cluster's name added, if it has no name yet.
+
+        An unnamed cluster's name is derived from its masters. An edit that changes the masters would therefore change
+        the name, and the inventory would then stand for another cluster.
+        """
         return edit.with_name(self.cluster.path, text, self.cluster.name)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterWriter(ClusterReader):
-    """A reader that can also change the cluster. The runner creates it once the plan is checked and confirmed."""
+    """A reader that can also change the cluster. It is created only once the plan is checked and confirmed."""
 
     lock: ClusterLock | None = None
-    """The operation's lock, which every program that writes renews on its host."""
+    """The operation's lock on the hosts. It expires unless it is renewed, so every script that changes a host renews
+    it.
+    """
     change_log: ChangeLog = field(default_factory=ChangeLog)
     watch_apps: AppWatch | None = None
-    """Waits for the apps after a restart that ends their tasks. None if there are no apps to look after."""
+    """A function that waits for the apps to recover after a restart has ended their tasks. None if no app needs
+    that.
+    """
 
     @classmethod
     def from_reader(
@@ -323,17 +347,21 @@ class ClusterWriter(ClusterReader):
         return cls(**inherited, lock=lock, change_log=change_log, watch_apps=watch_apps)
 
     def lock_hosts(self, hosts: Sequence[Host], witnesses: Sequence[Host] = ()) -> None:
-        """Lock and survey more hosts, and survey the `witnesses` with them. Raises RefusedError."""
+        """Lock and survey more hosts. The `unlocked_hosts` are only surveyed.
+
+        Raises RefusedError if a host is locked by another operation, or belongs to another cluster.
+        """
         self.gather_facts(hosts, witnesses, lock=self.lock)
         self.check_identity()
 
     def apply_steps(
         self, steps: Sequence[Step], *, revert: bool = False, diff: bool = False, release_locks: bool = False
     ) -> Report:
-        """Apply the steps to the selected hosts, or undo them with `revert`. Returns the report, also after Ctrl-C.
+        """Apply the steps to the selected hosts, or undo them with `revert`. Returns the report, even after Ctrl-C.
 
-        Pass `release_locks` if the operation is done with these hosts. Their last program then releases their locks.
-        That saves a round trip, and is the only way if the steps remove the key that we log in with.
+        Pass `release_locks` if the operation is done with these hosts. The last script on each host then also releases
+        that host's lock, which saves a round trip. If the steps remove the SSH key that we log in with, there is no
+        later chance to release the locks.
 
         Raises RefusedError if the safety checks refuse the steps.
         """
@@ -344,11 +372,13 @@ class ClusterWriter(ClusterReader):
         return run.report
 
     def open_writing_run(self, *, release_locks: bool = False) -> AbstractContextManager[ApplyingRun]:
-        """Open a run for changes to the selected hosts that are not steps. It passes no safety check."""
+        """Open a run for making changes to the selected hosts without steps. No safety check is run for these
+        changes.
+        """
         return self._open_writing_run((), quiet=True, release_locks=release_locks)
 
     def record_change(self, change: str, host: str = CONTROL_MACHINE) -> None:
-        """Record a change that no run makes: one through an API, or one on the control machine."""
+        """Record a change that is made outside a run, for example through an API or on the control machine."""
         self.survey.expire()
 
         stage = StageResult(stage=self.action, results=[Result(resource=change, status=Status.CHANGED)])

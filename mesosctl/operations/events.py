@@ -23,9 +23,9 @@ class Events:
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[Stage], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
-        """Return a context manager with a listener for the progress of one run over these hosts.
+        """Return a context manager that yields a listener for the progress of one run over these hosts.
 
-        `quiet` is set for a run whose progress matters less than its result.
+        `quiet` is true if the run's progress is of little interest to the operator, as in a dry run.
         """
         return nullcontext(Silent())
 
@@ -36,7 +36,7 @@ class Events:
         """Report progress."""
 
     def warn(self, text: str) -> None:
-        """Report something that went wrong, or may."""
+        """Report something that has gone wrong, or may go wrong."""
 
     def confirm(self, question: str, answer: str) -> None:
         """Ask the operator for confirmation, and raise MesosctlError if it is not given.

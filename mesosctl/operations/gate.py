@@ -1,11 +1,10 @@
 """Runs the safety checks before mesosctl applies steps to hosts.
 
-A safety check refuses a run that would lose data or cannot work. The checks themselves are in `tasks/safety_checks`.
-This module selects those that protect the components of the run, gathers the facts that they need, and raises an error
-for the problems that they find. `workflow.check_and_prepare` calls it for every run.
+A safety check refuses a run that would lose data or cannot work. A *run* is one pass over a set of hosts, and each of
+its *steps* sets up or removes some components, such as ZooKeeper. The checks themselves are in `tasks/safety_checks`.
 
-A "run" is one pass over a set of hosts. Each of its "steps" sets up or removes some components, such as ZooKeeper.
-"Facts" are what a host reports about itself. A "server" is a host that runs ZooKeeper, a master or Marathon.
+This module selects the checks for the run's components. It gathers the *facts* that those checks need, which are what
+each host reports about itself. Then it runs the checks, and raises an error if they find problems.
 """
 
 from __future__ import annotations
@@ -35,24 +34,28 @@ if TYPE_CHECKING:
 
 @frozen(kw_only=True)
 class GateVerdict:
-    """The result of the safety checks.
+    """The result of the safety checks, together with their inputs.
 
-    It is cached, because the check of a plan, its dry run and its first real run usually have the same inputs.
+    An operation checks the same steps up to three times: for its plan, for a dry run and for the real run. The inputs
+    are usually the same each time, so the result can be reused.
     """
 
     inputs: Sequence[object]
-    """The immutable objects that the verdict was computed from."""
+    """The immutable objects that the result was computed from."""
     survey: SurveyedRun
     """The cluster, the hosts and the facts that the checks have examined."""
     problems: Sequence[Problem]
 
     def was_computed_from(self, inputs: Sequence[object]) -> bool:
-        """Return whether these are the very objects that the verdict was computed from."""
+        """Return whether `inputs` are the same objects, by identity, that this result was computed from."""
         return len(inputs) == len(self.inputs) and all(map(operator.is_, inputs, self.inputs))
 
 
 def select_checks(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
-    """Return the safety checks for what these steps do to their components. With `revert`, the steps remove them."""
+    """Return the safety checks for what these steps do to their components.
+
+    With `revert`, the steps are undone, which removes the components.
+    """
     return safety_checks.select_checks(
         {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
     )
@@ -68,11 +71,13 @@ def check_run(
     source: BundleSource | None,
     earlier: GateVerdict | None,
 ) -> GateVerdict:
-    """Run the safety checks of these steps, and return their verdict.
+    """Run the safety checks for these steps, and return their result.
 
-    Raises RefusedError if they find problems that the operator has not `accepted`. `servers` are the cluster's servers
-    outside the run, and `source` is the bundle of software for hosts without internet, if there is one. Facts that are
-    already known and still current are reused. So is the `earlier` verdict, if no input has changed.
+    Raises RefusedError if the checks find problems that the operator has not `accepted`.
+
+    `servers` are the ZooKeeper, master and Marathon hosts that are not part of the run, because the checks need their
+    facts too. `source` is the bundle of software for hosts without internet, if there is one. `earlier` is the result
+    of the previous call, and is reused if no input has changed.
     """
     checks = select_checks(steps, revert=revert)
     run.gather()
@@ -82,7 +87,7 @@ def check_run(
 
     server_facts = run.facts_of(servers)
     facts = {host.name: run.facts[host.name] for host in run.alive}
-    # Whether the run lets ZooKeeper's servers join and leave one at a time, which the checks judge differently.
+    # A change of ZooKeeper's servers is safer if the run can make it one server at a time, so the checks must know.
     changes_members = hooks.changes_members(run, steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())

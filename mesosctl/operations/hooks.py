@@ -1,8 +1,10 @@
-"""Hooks, which make the changes that need several restarts in an order of their own.
+"""Hooks, which do extra work between the stages of a run.
 
-A run such as `bootstrap` takes all hosts through a series of stages, and calls each hook before every stage. There are
-three hooks. One changes the members of the ZooKeeper ensemble, one turns ZooKeeper's TLS on or off, and one changes
-Marathon's principal, the name under which it logs in to Mesos.
+A run such as `bootstrap` takes all hosts through a series of stages. Some changes do not fit into that series, because
+they need several restarts in a particular order. A hook makes such a change, and is called before every stage.
+
+There are three hooks. The first changes the members of the ZooKeeper ensemble, and the second turns ZooKeeper's TLS on
+or off. The third changes Marathon's principal, which is the name under which Marathon logs in to Mesos.
 
 In a dry run, `mode.write` is false, and the hooks only announce what they would do.
 """
@@ -28,16 +30,19 @@ CONFIGURE = "configure"
 
 @dataclass
 class Hook:
-    """The base class of hooks. `workflow.run_stages` creates one of each for a run, before the first change."""
+    """The base class of hooks. Each run creates one instance of every hook, before it changes anything."""
 
     run: ApplyingRun
     steps: Sequence[Step]
     mode: Mode
     has_work_after: bool = False
-    """A hook sets this to have `after` called. The hosts then stay locked beyond the last stage."""
+    """A hook sets this if it wants its method `after` to be called. The hosts then stay locked after the last stage."""
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
-        """Do the hook's work before a stage. Returns the cluster that the stage sets up, or None to end the run."""
+        """Do the hook's work before a stage.
+
+        Returns the cluster that the stage must set up, which the hook may have modified. Returns None to end the run.
+        """
         return cluster
 
     def after(self, cluster: Cluster) -> None:
@@ -45,7 +50,7 @@ class Hook:
 
 
 class ZooKeeperMembers(Hook):
-    """Lets ZooKeeper's servers join and leave one at a time, before any client is configured."""
+    """Adds and removes ZooKeeper servers one at a time, before any of ZooKeeper's clients is configured."""
 
     def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         super().__init__(run, steps, mode)
@@ -54,7 +59,8 @@ class ZooKeeperMembers(Hook):
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name == CONFIGURE and self.mode.write:
             return ensemble.change_members(self.run, cluster, self._changes, self.mode)
-        # A dry run announces the changes before the stage that starts ZooKeeper.
+        # A dry run changes nothing. It announces the changes just before `ensemble.STAGE`, the stage that starts
+        # ZooKeeper.
         if stage.name == ensemble.STAGE and not self.mode.write:
             ensemble.announce_member_changes(self.run, self._changes)
         return cluster
@@ -81,7 +87,8 @@ class ZooKeeperTls(Hook):
             if not ensemble.change_tls(self.run, cluster, phases, self.mode):
                 return None
 
-        # The stages must configure the servers for the last phase reached. Servers that are not running skip to it.
+        # The following stages write ZooKeeper's configuration, and must use the last phase in `phases`. If no server is
+        # running, the earlier phases were skipped, because there are no connections to preserve.
         return tls.with_phase(cluster, phases[-1]) if phases else cluster
 
     def after(self, cluster: Cluster) -> None:
@@ -90,9 +97,11 @@ class ZooKeeperTls(Hook):
     def _list_phases(self, cluster: Cluster) -> list[TlsPhase]:
         """Return the phases that the servers have to go through in this run.
 
-        The list is empty unless the run has all stages and all hosts, and reaches every ZooKeeper server. A server that
-        was not reached could miss two phases, and could then not rejoin. An upgrade, which has only some stages, must
-        not change the phase, because its rollback could not undo that.
+        The list is empty unless the run reaches every ZooKeeper server. A server can talk only to servers that are at
+        most one phase away, so a server that is left behind might not be able to rejoin.
+
+        The run must also have all hosts and all stages. In particular, an upgrade has only some stages. It must not
+        change the phase, because a rollback could not undo that.
         """
         run = self.run
         is_full_bootstrap = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(
@@ -104,8 +113,9 @@ class ZooKeeperTls(Hook):
 
 
 class MarathonPrincipal(Hook):
-    """Changes Marathon's principal if the masters, like those of Apache Mesos, would refuse a restart with a new
-    one.
+    """Changes Marathon's principal, if the masters would not let Marathon simply restart with a new principal.
+
+    The masters of Apache Mesos refuse that. mesosctl's own masters allow it, and then this hook does nothing.
     """
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
@@ -125,10 +135,10 @@ HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 
 
 def changes_members(run: Run, steps: Sequence[Step]) -> bool:
-    """Return whether the run is able to change ZooKeeper's members one at a time.
+    """Return whether the run is able to add and remove ZooKeeper servers one at a time.
 
-    The run needs the stages that configure and start ZooKeeper. It must also include all hosts, because a host that is
-    no longer a member takes part in the change too.
+    The run needs the stages that configure and start ZooKeeper. It must also include all hosts, and not only the new
+    ensemble, because a host that loses the role zookeeper has to be changed too.
     """
     stages = {step.stage.name for step in steps}
     return {CONFIGURE, ensemble.STAGE} <= stages and len(run.hosts) == len(run.cluster.hosts)

@@ -1,8 +1,8 @@
-"""The base class of operations that write only to the control machine, where mesosctl runs.
+"""The base class of operations that write only to the machine that runs mesosctl, such as `bundle create`.
 
-Such an operation, for example `bundle create`, contacts no host to check that it is safe. Its plan has the attributes
-`pending`, which is whether there is anything to do, and `question`, which the operator has to confirm unless it is
-empty.
+Like every operation, such an operation first makes a plan, and applies the plan once the operator has agreed. But it
+needs no safety checks on the hosts. A plan's `pending` says whether there is anything to do. Its `question` is what the
+operator has to confirm, or "" if no confirmation is needed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from mesosctl.operations.runner import Performed
 
 
 class LocalOperation(ABC, Generic[P, R]):
-    """An operation that changes no host. `P` is the type of its plan, and `R` that of its outcome."""
+    """An operation that changes no host. `P` is the type of its plan, and `R` is the type of its outcome."""
 
     def scope(self, *, dry_run: bool) -> AbstractContextManager[None]:
         """Return a context manager that stays open from the plan to the end, for example to hold a lock."""
@@ -32,14 +32,15 @@ class LocalOperation(ABC, Generic[P, R]):
         """Carry out the plan. Raises MesosctlError."""
 
     def leave_unchanged(self) -> None:
-        """Called instead of `apply` if this is no dry run and the plan has nothing to do."""
+        """Called instead of `apply` if the plan has nothing to do. It is not called in a dry run."""
 
     def perform(
         self, *, dry_run: bool, show: Callable[[P], None], ask: Callable[[str], None] | None
     ) -> Performed[P, R]:
         """Make the plan, show it, ask for confirmation and apply it. Returns the plan, and the outcome if there is one.
 
-        `ask` raises unless the operator agrees. It is None with `--yes`.
+        `ask` puts a question to the operator, and raises an error unless the operator agrees. With `--yes`, `ask` is
+        None.
         """
         with self.scope(dry_run=dry_run):
             plan = self.plan()

@@ -1,14 +1,13 @@
 """Checks an operation's inventory against the hosts that the cluster is known to have.
 
-The runner of operations uses this module to refuse two mistakes: deleting a host from the inventory while it still
-matters, for example because it runs tasks, and listing one machine as two hosts. Words used here:
+The cluster's servers store a *record* of the cluster's hosts, which are called its *members*. The record identifies a
+member by its *entry*: the name or address by which the inventory lists the host. That may differ from `host.address`,
+where the other hosts reach it. A member is *unlisted* if the operator has deleted it from the inventory.
 
-- The "record" is what the cluster's servers store about the cluster. The hosts that it lists are the "members".
-- A host's "entry" is the name or address by which the inventory lists it. The record knows a member by its entry.
-  `host.address` is where the other hosts reach it, and may be different.
-- An "unlisted" member is in the record, but no longer in the inventory. This module may still contact it.
-- "Facts" are what a host reports about itself.
-- A "refusal" is a `Problem` that stops the operation.
+This module finds two mistakes, and returns a *refusal* (a `Problem` that stops the operation) for each. One mistake is
+to delete a host from the inventory while it still matters, for example because it runs tasks. The other is to list one
+machine as two hosts. To find them, the module examines the *facts* that hosts report about themselves, and may contact
+unlisted members too.
 """
 
 from __future__ import annotations
@@ -33,13 +32,14 @@ from mesosctl.tasks.safety_checks import machines, membership
 
 
 def find_refusals(context: ClusterReader, leaving: Collection[str], *, configures: bool) -> list[Problem]:
-    """Return refusals for members that the inventory must not drop, or for machines that it lists wrongly.
+    """Return refusals for members that must not be deleted from the inventory, or for machines that are listed wrongly.
 
     `leaving` are the hosts that the operation itself removes. `configures` is whether the operation sets hosts up for
     their roles.
     """
     cluster = context.cluster
-    # Stop here if a machine is listed wrongly. Its member would also look unlisted, and the advice for that is wrong.
+    # Stop here if a machine is listed wrongly. A machine under a wrong entry also looks like an unlisted member, and
+    # the checks below would give misleading advice about that.
     if configures and (mistaken := _find_mistaken_machines(context)):
         return mistaken
 
@@ -63,7 +63,7 @@ def find_refusals(context: ClusterReader, leaving: Collection[str], *, configure
 
 
 def announce_changes(context: ClusterReader, leaving: Collection[str]) -> None:
-    """Print which members the run will drop, and which addresses it has found for the hosts."""
+    """Print which unlisted members will be dropped from the cluster, and which addresses were found for the hosts."""
     _announce_addresses(context)
     unlisted = members.find_unlisted(context.cluster, context.facts)
     if dropped := [member.name for member in unlisted if member.name not in leaving]:
@@ -76,8 +76,9 @@ def _announce_addresses(context: ClusterReader) -> None:
     """Print the addresses that hosts are about to get, and warn of entries that will cause trouble."""
     cluster, facts = context.cluster, context.facts
     reached = [host for host in cluster.hosts if host.name in facts]
-    # `place` is set if a host's address was worked out, instead of being its entry. Announce the addresses that differ
-    # from those which the hosts have stored.
+    # `place` is set if mesosctl had to work out a host's address, because the other hosts cannot use its entry.
+    # Announce such an address only if it is new. `own_addresses` are the addresses that a host has been set up with so
+    # far.
     readdressed = [host for host in reached if host.place and host.address not in own_addresses(facts[host.name])]
     if readdressed:
         width = max(len(host.name) for host in readdressed)
@@ -89,6 +90,8 @@ def _announce_addresses(context: ClusterReader) -> None:
             why = f"{host.entry} means a different host on each control machine"
             context.events.warn(f"note: {why}; to share the inventory, list the host by its name")
 
+    # A host may be named after an IP address, such as a public one, at which the other hosts do not reach it. If the
+    # agent registers under that name, other services would connect to the wrong address.
     for host in reached:
         hostname = agent_hostname(cluster, host)
         is_named_after_other_address = hostname == host.name and hostname != host.ip and is_address(hostname)
@@ -100,10 +103,11 @@ def _announce_addresses(context: ClusterReader) -> None:
 
 
 def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
-    """Return the inventory's text with the unlisted members added again, and those members.
+    """Add the unlisted members to the inventory's text again. Return the new text and those members.
 
-    Returns None unless the host `name` is one of them. All unlisted members are added, not only `name`, because hosts
-    must then be removed one at a time. Raises RefusedError if the file cannot be edited safely.
+    This prepares the removal of the host `name`, which the operator has already deleted from the file. Returns None if
+    `name` is not an unlisted member. The other unlisted members are added too, because hosts must be removed one at a
+    time. Raises RefusedError if the file cannot be edited safely.
     """
     cluster = replace(cluster, record=record)
     unlisted = [member for member in members.find_unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
@@ -121,15 +125,15 @@ def relist_members(cluster: Cluster, record: Record, name: str) -> tuple[bytes, 
 def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
     """Return a refusal for each machine that is listed twice, or that the record knows under another entry.
 
-    Hosts whose facts the operation has not gathered are contacted only if they may be the same machine as another.
+    If the operation has no facts about a host yet, the host is contacted only if it may be a duplicate of another host.
     """
     cluster, facts = context.cluster, dict(context.facts)
     facts |= _gather_facts(context, _list_possible_duplicates(context))
     if duplicates := list(machines.find_duplicate_machines(cluster, facts)):
         return duplicates
 
-    # A host that seems to be a member under a new entry may be a clone of it. To tell, ask whether a machine still
-    # answers at the member's former entry.
+    # A host with a new entry may claim to be an existing member. It is then either the same machine, or a clone. To
+    # tell which, find out whether a machine still answers at the member's former entry.
     former_hosts = [
         members.build_host(cluster, member)
         for member, host in members.find_successors(cluster, facts)
@@ -147,8 +151,9 @@ def _find_mistaken_machines(context: ClusterReader) -> list[Problem]:
 def _list_possible_duplicates(context: ClusterReader) -> list[Host]:
     """Return the hosts that have not been contacted yet, and may be the same machine as another host.
 
-    A host is suspect if its entry is among the addresses that a new host has stored as its own. If any member is
-    unlisted, all new hosts are suspect too, because one of them may be that member.
+    A "new" host is one that the record does not list. There are two kinds of suspects. If a new host was once set up
+    with the address of some listed host, that listed host is a suspect. And if any member is unlisted, all new hosts
+    are suspects, because one of them may be that member under a new entry.
     """
     cluster, facts = context.cluster, context.facts
     roles_by_member_entry = cluster.record.roles if cluster.record else {}
@@ -173,7 +178,8 @@ def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Fa
     if not hosts:
         return {}
 
-    # Use separate connections, because another machine may have taken the name of one of these hosts.
+    # Do not reuse the operation's connections. They are stored by host name, and the name of an unlisted member may now
+    # belong to another machine.
     with context.on(*hosts).open_run(transport=context.connect(context.cluster)) as run:
         run.gather()
     return run.facts
@@ -182,8 +188,8 @@ def _gather_facts(context: ClusterReader, hosts: Sequence[Host]) -> dict[str, Fa
 def _find_agents_with_tasks(context: ClusterReader, unreachable_agents: Sequence[Member]) -> Iterator[Problem]:
     """Yield a refusal for each of these agents that has tasks, according to the masters.
 
-    An agent that SSH does not reach may still be connected to the masters. One that is not connected either is dead,
-    and has no tasks to lose.
+    An agent that SSH does not reach may still be connected to the masters. If the masters have lost the agent too, it
+    counts as dead, and has no tasks to lose.
     """
     if not unreachable_agents:
         return
