@@ -175,15 +175,15 @@ class ClusterReader:
     # Gathering facts
 
     def gather_facts(
-        self, hosts: Sequence[Host], witnesses: Sequence[Host] = (), *, lock: ClusterLock | None = None
+        self, hosts: Sequence[Host], unlocked_hosts: Sequence[Host] = (), *, lock: ClusterLock | None = None
     ) -> None:
         """Add the facts of `hosts` and `unlocked_hosts` to the survey. With a `lock`, `hosts` are locked as well.
 
         Raises RefusedError if another operation has locked one of the hosts.
         """
         self.survey.expire()
-        unlocked = {host.name for host in witnesses} - {host.name for host in hosts}
-        surveyed = self.on(*{host.name: host for host in (*hosts, *witnesses)}.values())
+        unlocked = {host.name for host in unlocked_hosts} - {host.name for host in hosts}
+        surveyed = self.on(*{host.name: host for host in (*hosts, *unlocked_hosts)}.values())
 
         with surveyed._show_progress((), quiet=True) as listener:
             run = surveyed._create_run(Run, self.connect(self.cluster), listener, lock=lock)
@@ -346,12 +346,12 @@ class ClusterWriter(ClusterReader):
         inherited = {field.name: getattr(reader, field.name) for field in fields(ClusterReader)}
         return cls(**inherited, lock=lock, change_log=change_log, watch_apps=watch_apps)
 
-    def lock_hosts(self, hosts: Sequence[Host], witnesses: Sequence[Host] = ()) -> None:
+    def lock_hosts(self, hosts: Sequence[Host], unlocked_hosts: Sequence[Host] = ()) -> None:
         """Lock and survey more hosts. The `unlocked_hosts` are only surveyed.
 
         Raises RefusedError if a host is locked by another operation, or belongs to another cluster.
         """
-        self.gather_facts(hosts, witnesses, lock=self.lock)
+        self.gather_facts(hosts, unlocked_hosts, lock=self.lock)
         self.check_identity()
 
     def apply_steps(

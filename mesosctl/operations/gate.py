@@ -92,7 +92,7 @@ def check_run(
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
     if earlier and earlier.was_computed_from(inputs):
-        verdict = earlier
+        result = earlier
     else:
         survey = SurveyedRun(
             # Complete the cluster with the new facts again. An earlier run of the same operation may have changed what
@@ -103,10 +103,10 @@ def check_run(
             servers=server_facts,
             changes_members=changes_members,
         )
-        verdict = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
+        result = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
 
-    refuse(verdict.problems, accepted)
-    return verdict
+    refuse(result.problems, accepted)
+    return result
 
 
 def _gather_extra_facts(run: Run, checks: Sequence[SafetyCheck]) -> None:

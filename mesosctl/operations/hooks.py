@@ -104,9 +104,8 @@ class ZooKeeperTls(Hook):
         change the phase, because a rollback could not undo that.
         """
         run = self.run
-        is_full_bootstrap = set(tasks.STAGES) <= {step.stage for step in self.steps} and len(run.hosts) == len(
-            cluster.hosts
-        )
+        has_all_stages = set(tasks.STAGES) <= {step.stage for step in self.steps}
+        is_full_bootstrap = has_all_stages and len(run.hosts) == len(cluster.hosts)
         if is_full_bootstrap and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
             return tls.plan_phases(cluster, run.facts)
         return []
