@@ -1,12 +1,14 @@
-"""Writes and reads the audit log: who ran which command and when, with which result, and what it changed on which host.
+"""Writes and reads the audit log, which records who ran which command, when, and what it changed on which host.
 
-The log is a file of JSON lines, with secrets masked. It is in the cluster's state folder on the control machine, which
-is the machine that runs mesosctl. A "run" is one execution of a command. It writes one line when it begins and one when
-it ends, so a killed run has only the first. Ansible applies a run in many parts, and writes a line for each part that
-changed something.
+The log is a file of JSON lines, with secrets masked. It is in the cluster's state folder on the machine that runs
+mesosctl. A "run" is one execution of a command. A run writes one line when it begins and another when it ends, so a
+killed run has no final line.
 
-Each host also logs the changes made to it, from any control machine (`log_change` in resources/prelude.sh).
-`read_host_logs` fetches those logs.
+mesosctl can also be driven by Ansible, which applies a run in many small parts. Each part that changes something writes
+one line.
+
+Several operators may manage a cluster from different machines. So each host also keeps a log of all changes that were
+made to it, from any machine. `read_host_logs` fetches those logs.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from mesosctl.resources.program import STATE_DIR
 from mesosctl.settings.mask import HIDDEN
 
 UNKNOWN = "unknown"
-"""The result shown for a run from another control machine. Hosts record only its changes, not its result."""
+"""The result that is shown for a run from another machine. The hosts record a run's changes, but not its result."""
 
 
 def record_begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -> None:
@@ -77,9 +79,10 @@ def record_end(cluster: Cluster, report: Report, mask: Callable[[str], str], err
 def record_ansible_part(
     cluster: Cluster, run_id: str, host: str, mask: Callable[[str], str], changed: Sequence[str], failure: str
 ) -> None:
-    """Append the line for one part of an Ansible run, with the resources that it changed on a host.
+    """Append the line for one part of an Ansible run.
 
-    `failure` is the cause of its failure, or "" if it succeeded.
+    `changed` has the names of the files, packages or services that the part has changed on `host`. `failure` is the id
+    of the cause if the part has failed, and otherwise "".
     """
     _append(
         cluster,
@@ -133,10 +136,10 @@ def _merge_ansible_part(run: dict[str, Any], part: dict[str, Any]) -> None:
 
 
 def merge_runs(local_runs: list[dict[str, Any]], host_runs: list[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Merge this machine's runs with those that the hosts have recorded, and return them oldest first.
+    """Merge this machine's runs with the runs that the hosts have recorded, and return them oldest first.
 
-    If both know a run, this machine's fields take precedence. The hosts' record fills in the missing fields, such as
-    the changes of a killed run, which never wrote its final line here.
+    If a run is in both lists, this machine's fields take precedence, and the hosts' record fills in the missing fields.
+    For example, a killed run never wrote its changes to this machine's log, but the hosts have them.
     """
     runs_by_id = {record["run"]: record for record in local_runs}
     for record in host_runs:
@@ -153,7 +156,10 @@ def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 
 
 def select_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
-    """Return the records with this full or short run id. Raises UsageError if there is none."""
+    """Return the records with this full or short run id. Raises UsageError if there is none.
+
+    `asked_hosts` says whether `runs` includes the hosts' logs. It only affects the advice in the error.
+    """
     matching = [record for record in runs if run_id in (record["run"], short_id(record["run"]))]
     if not matching:
         fix = "" if asked_hosts else "add --all to ask the hosts too"
@@ -167,9 +173,10 @@ def short_id(run_id: str) -> str:
 
 
 def read_host_logs(run: Run) -> list[dict[str, Any]]:
-    """Fetch the change logs of the run's hosts, and return the runs in them, oldest first, in the form of `read_runs`.
+    """Fetch the hosts' change logs, and return the past runs in them, oldest first, in the format of `read_runs`.
 
-    Hosts that cannot be reached are recorded as failures in the run's report.
+    The argument `run` is the current run, which has the connections to the hosts. A host that cannot be reached is
+    recorded as a failure in its report.
     """
     lines: dict[str, list[str]] = {host.name: [] for host in run.hosts}
 
@@ -204,7 +211,7 @@ def _add_host_change(
 
 
 def _collect_changes(report: Report) -> dict[str, list[str]]:
-    """Return the hosts on which each resource was changed."""
+    """Map each file, package or service that the run has changed to the hosts on which it was changed."""
     hosts_by_resource: dict[str, list[str]] = {}
     for host in report.hosts.values():
         results = (result for stage in host.stages for result in stage.results)
@@ -215,10 +222,12 @@ def _collect_changes(report: Report) -> dict[str, list[str]]:
 
 
 def _mask_command_line(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
-    """Return a command line with its secrets masked, including one that follows its option, as in `--password WORD`."""
+    """Return a command line with its secrets masked. This includes a secret in a separate word, as in `--password
+    X`.
+    """
     masked: list[str] = []
     for previous_word, word in zip(["", *command], command, strict=False):
-        # `mask` recognises the value of an option only if it sees the option too.
+        # `mask` recognises such a value only together with its option, so pass it both words.
         is_secret_value = mask(f"{previous_word} {word}").startswith(f"{previous_word} {HIDDEN}")
         masked.append(HIDDEN if is_secret_value else mask(word))
     return masked

@@ -1,12 +1,12 @@
 """Checks whether another program on a host already uses the files, directories or ports that mesosctl wants to use.
 
-What a run of mesosctl wants to use is called its "claims" (`tasks/safety_checks/claims.py`). Each host keeps a record
-of the paths that are mesosctl's own, and these need no check. Nor do free ports. The remaining claims, if there are
-any, are inspected on the host with `facts/claim_conflicts.sh`.
+The things that mesosctl wants to use on a host are its `Claims`. Most of them need no check: the host has a record of
+the paths that already belong to mesosctl, and a free port cannot conflict. The remaining claims are inspected on the
+host by the shell functions in `facts/claim_conflicts.sh`.
 
-A file, directory or listening process that is found there and is not ours is called an "occupant". It is added to the
-host's facts (what is known about the host). The safety check in `tasks/safety_checks/ownership.py` then refuses the
-run.
+A foreign file, directory or listening process that is in the way is called an `Occupant`. This module only adds the
+occupants to the host's `Facts`, the data that were gathered about the host. A later safety check refuses to change a
+host that has occupants.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class PortHolder(NamedTuple):
     unit: str
     """Its systemd unit, or `-` if that is unknown."""
     program: str
-    """The service that its command line belongs to, such as `zookeeper`, or `-` if that is unknown."""
+    """The cluster service that the process's command line looks like, such as `zookeeper`, or `-` if there is none."""
     place: str
     """Where the process runs: `host` or `container`."""
     name: str
@@ -43,14 +43,15 @@ class PortHolder(NamedTuple):
 
 
 def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
-    """Return the host's facts with the occupants of everything that `bootstrap` would claim. Raises TransportError."""
+    """Return the host's facts, with the occupants of everything that `bootstrap` would use. Raises TransportError."""
     return inspect_claims(list_bootstrap_claims(cluster, host, facts), host.name, facts, execute)
 
 
 def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
     """Inspect these claims on the host, and return its facts with the occupants that were found.
 
-    A busy port whose listener is one of our own services is added to the host's own ports instead.
+    If a port is in use by a service that mesosctl has installed, the listener is not an occupant. The port is then
+    added to `facts.ownership.own_ports`. `execute` runs a shell program on the host.
     """
     calls = [f"{shlex.join(call)}\n" for call in _list_inspection_calls(claims, facts)]
     if not calls:
@@ -60,7 +61,8 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
     functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": managed}))
     answer = run_query([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
-    # A "marked" file has mesosctl's header, so it is ours even if the host's record lacks it.
+    # The script reports a file as "marked" if it has mesosctl's header. Such a file belongs to mesosctl even if the
+    # host's record lacks it.
     own_paths = facts.ownership.paths.union(answer.all("marked"))
     installed_services = {service for service in claims.units if own_paths.intersection(unit_paths(service))}
     holders = _parse_port_holders(answer)
@@ -81,12 +83,13 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
 
 
 def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
-    """Yield a call of a shell function, as its words, for each claim that must be inspected.
+    """Yield a call of a shell function for each claim that must be inspected. Each call is a tuple of words.
 
-    Those are the files and directories that are not recorded as ours, and the ports that are in use.
+    A file or directory must be inspected unless it is recorded as mesosctl's. A port must be inspected if it is in use.
     """
     recorded = facts.ownership.paths
     paths = [file.path for file in claims.files]
+    # `unit_paths` returns all paths at which a unit or an init script with the service's name could exist.
     for service, unit in claims.units.items():
         if unit not in recorded:
             paths += unit_paths(service)
@@ -113,16 +116,18 @@ def _make_path_pattern(path: str) -> str:
 
 
 def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterator[ForeignFile]:
-    """Return the existing files that the run would replace or override, and that are not ours.
+    """Return the existing foreign files that mesosctl would replace or override.
 
-    A file that already has exactly the right content does not count, because it would not be replaced.
+    `installed` has the services that mesosctl has already installed on the host. A file that already has exactly the
+    right content does not count, because it would not be replaced.
     """
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
 
-    # If we have not installed a service yet, our unit would override any other unit with its name.
+    # If mesosctl has not installed a service yet, its new unit would override any existing unit with the same name.
     service_by_path = {path: name for name in claims.units if name not in installed for path in unit_paths(name)}
     for file in claims.files:
-        # `notify` lists the services that restart when the file changes. The file counts as the first one's.
+        # `notify` lists the services that restart when the file changes. The conflict is reported for the first of
+        # these services.
         service_by_path[file.path] = file.notify[0]
         if digests.get(file.path) == hashlib.sha256(file.content.encode()).hexdigest():
             del service_by_path[file.path]
@@ -131,14 +136,12 @@ def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValu
 
 
 def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
-    """Yield the claimed directories that already have content, and are not ours."""
+    """Yield the claimed directories that already have content, and that do not belong to mesosctl."""
     modes = dict(answer.pairs("directory"))
     file_paths = {file.path for file in claims.files}
 
     def list_entries(kind: str, path: str) -> tuple[str, ...]:
-        """Return the names that the script reported in a directory, except claimed files, which are checked
-        separately.
-        """
+        """Return the names of one `kind` in a directory. Leave out claimed files, which are checked separately."""
         listed = dict(answer.pairs(kind))[path].split("/")
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
@@ -146,7 +149,7 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
         if directory.path not in modes:
             continue
 
-        # `data` has the names that the service itself would create there, and `others` has all other names.
+        # `data` has the entries that look like the service's own data, and `others` has all other entries.
         data, others = list_entries("own_names", directory.path), list_entries("other_names", directory.path)
         if data or others:
             yield ForeignDirectory(
@@ -160,7 +163,10 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
 
 
 def _is_writable(directory: Directory, status: str) -> bool:
-    """Return whether the declared owner could write to the directory. `status` looks like `drwxr-xr-x root root`."""
+    """Return whether the owner that mesosctl wants for the directory could write to the existing directory.
+
+    `status` has the existing directory's mode, owner and group, as in `drwxr-xr-x root root`.
+    """
     mode, owner, group = status.split(" ", 2)
     group_may_write, everyone_may_write = mode[5] == "w", mode[8] == "w"
     return directory.owner in ("root", owner) or everyone_may_write or (group_may_write and group == directory.group)
@@ -181,20 +187,20 @@ def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts
     `installed` has the services whose units mesosctl has written on this host.
     """
     unit = holder.unit.removesuffix(".service")
-    # mesosctl has installed an OS package with this name. The package has started its unit, and the run will disable
-    # it.
+    # The unit comes from an OS package that mesosctl has installed. The package has started the unit by itself, and
+    # mesosctl will disable it.
     if unit in facts.mesos.packages:
         return True
     if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
-        # The holder is one of our services, though perhaps not `service`. In that case the run moves it to its new
-        # port.
+        # The holder is one of mesosctl's services. If it is not `service`, its port has been changed in the inventory,
+        # and this run will move it to the new port.
         return True
     in_own_container = holder.place == "container" and holder.program == service and service in facts.running
     return service in installed and (unit == service or in_own_container)
 
 
 def _find_foreign_listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
-    """Yield the first of the processes in `holders` that listens on each claimed port."""
+    """Yield an occupant for each claimed port in `holders`. Only the port's first listener is reported."""
     for port in claims.ports:
         for holder in holders.get(port.number, [])[:1]:
             yield ForeignListener(

@@ -1,12 +1,15 @@
 """Runs one shell command on one host, and separates its output from everything else that the host prints.
 
-The command runs as root in a sh that reads it from standard input, so no process list shows it. The command's own input
-is empty. Its output is framed by two marker lines, `NONCE begin` and `NONCE end STATUS`, where NONCE is a random word.
-Whatever a login shell prints before the first is ignored, and a missing second one means that the output was cut off.
+The command runs as root. It is sent to a sh on standard input, so no process list shows it. The command's own input is
+empty.
 
-Standard error is either merged into the output or kept separate. In the second case, successive commands reuse one
-login session, so each costs only one round trip. But that session's own standard error does not show where a command
-ends. So a command's errors are collected, and printed on standard output after the marker line `NONCE errors`.
+Its output is framed by two marker lines, `NONCE begin` and `NONCE end STATUS`, where NONCE is a random word. Anything
+before the begin marker, such as the greeting of a login shell, is ignored. If the end marker is missing, the output was
+cut off.
+
+The caller may want the command's standard error separately. It cannot simply be read from the SSH session, because
+successive commands share one session, and nothing in that stream shows where a command ends. So the command's errors
+are collected on the host, and printed on standard output after a third marker line, `NONCE errors`.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ class CommandResult:
     newline: bool
     """Whether the output ended with a newline, or was empty."""
     errors: str
-    """Its standard error, if that was kept separate from its output."""
+    """The command's standard error. It is "" if standard error was merged into the output."""
 
 
 def run_command(
@@ -39,8 +42,8 @@ def run_command(
 ) -> CommandResult:
     """Run a sh command, and pass each line of its output to `on_line` as it arrives.
 
-    With `joined`, standard error is merged into the output, which preserves the order of the two. Raises TransportError
-    if the connection fails, the output is cut off, or `timeout` seconds pass.
+    With `joined`, standard error is merged into the output, so the lines of both streams stay in order. Raises
+    TransportError if the connection fails, the output is cut off, or `timeout` seconds pass.
     """
     nonce = secrets.token_hex(8)
     output = _OutputParser(nonce, on_line)
@@ -57,7 +60,8 @@ def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
     end = f"printf '\\n%s %s\\n' '{nonce} end' $?"
     if joined:
         return f"{head}{run} 2>&1\n{end}\n}}\nmain </dev/null\n"
-    # Descriptor 3 lets the output through at once, while `rest` collects the errors and the end marker.
+    # The command's output goes to descriptor 3, which is the real standard output, and so arrives at once. The shell
+    # variable `rest` captures the errors and the end marker, which are printed afterwards.
     return (
         f"{head}{{ rest=$( {run} 2>&1 >&3 3>&-; {end}); }} 3>&1\n"
         f"printf '\\n%s\\n%s\\n' '{nonce} errors' \"$rest\"\n}}\nmain </dev/null; exit\n"
@@ -74,10 +78,10 @@ class _OutputParser:
         self._is_in_errors = False
         self.errors: list[str] = []
         self.empty = False
-        """Whether the last line was empty. Such a line is held back until another one follows.
+        """Whether the last line was empty. An empty line is passed on only after another line has followed it.
 
-        If none follows, the empty line came from the newline that our wrapper prints before a marker. In that case the
-        command's own output ended with a newline.
+        The reason is that the wrapper prints a newline before the marker that follows the output. If the command's
+        output ends with a newline, this adds an empty line that is not part of the output.
         """
         self.status: int | None = None
 

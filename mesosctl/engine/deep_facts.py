@@ -1,8 +1,11 @@
-"""Builds the shell code for the "deep" facts about a host, which only the preflight check (`mesosctl check`) needs.
+"""Builds the shell code for the "deep" facts about a host, which `mesosctl check` gathers before an installation.
 
-These facts go beyond the host's own files. `deep_facts.sh` resolves the names of other hosts and tries to connect to
-their ports; such an attempt is called a "knock". `prerequisites.sh` tests the package sources and the folders for data.
-`gather.py` appends this code to the shell program that gathers the ordinary facts.
+The ordinary facts describe only the host itself. The deep facts also cover its network. `deep_facts.sh` resolves the
+names of other hosts, and tries to connect to their ports. The script calls such a connection attempt a "knock".
+`prerequisites.sh` tests the package sources, and the folders in which services will keep data.
+
+The code is appended to the shell program that gathers the ordinary facts. It reports each result with the shell
+function `tell KEY VALUE`.
 """
 
 from __future__ import annotations
@@ -22,20 +25,23 @@ from mesosctl.templates.filters import sh
 
 
 def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
-    """Return the shell code that tests names, ports and root's SSH login, and optionally the prerequisites.
+    """Return the shell code that tests names, ports and root's SSH login.
 
-    The code runs after facts/host.sh.
+    With `prerequisites`, the code also tests Python, disk space and package sources. The code must run after
+    facts/host.sh.
     """
     connections = list(ports.list_outgoing_connections(cluster, host))
     hosts = (host, *(other for other, _ in connections))
-    # Skip the hosts whose name is an address that only SSH from this machine uses.
+    # A host's name may be an address that works only for SSH from this machine, such as a public address. Other hosts
+    # never use such a name, so do not test it.
     names = [peer.name for peer in hosts if not is_named_after_foreign_address(peer)]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
 
-    # The lookups and knocks run in the background, so the program must not end without waiting for them.
+    # The lookups and connection attempts run in the background. `prerequisites.sh` waits for them. Without that script,
+    # an explicit `wait` is needed.
     rest = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
     return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + rest
 
@@ -47,9 +53,9 @@ def build_knock_program(targets: Iterable[tuple[str, int]]) -> str:
 
 
 def _build_root_login_query(cluster: Cluster) -> str:
-    """Return shell code that asks sshd whether root may log in from a master.
+    """Return shell code that asks the host's sshd whether root may log in from a Mesos master.
 
-    Only the first master is tested, because each query makes sshd load all host keys.
+    Only the first master's address is tested, because each query makes sshd load all host keys.
     """
     masters = cluster.with_role(Role.MASTER)
     if not masters:
@@ -61,7 +67,8 @@ def _build_root_login_query(cluster: Cluster) -> str:
 def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
     """Return shell code that checks the host's Python, its free disk space and its package sources.
 
-    The package sources are tried with the proxy settings that `bootstrap` will write, not with the host's current ones.
+    The package sources are tried with the proxy settings that `bootstrap` will write, instead of the host's current
+    settings.
     """
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.list_package_manager_variables(cluster)]
     variables = {
@@ -70,8 +77,8 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
         "apt_conf": package_managers.apt_conf(cluster),
         "dnf_conf": package_managers.dnf_conf(cluster),
-        # With `docker.source: auto`, Docker's repository is needed only where the distribution has no package of
-        # Docker.
+        # The script always tests the URL in `repositories`. It tests the URL in `without_apt` only if the distribution
+        # has no Docker package, because only then does `docker.source: auto` use Docker's repository.
         "repositories": _get_docker_repository(cluster, host, "docker"),
         "without_apt": _get_docker_repository(cluster, host, "auto"),
         "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",
@@ -88,7 +95,7 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
 
 
 def list_data_folders(cluster: Cluster, host: Host) -> list[str]:
-    """Return the directories in which a host's roles keep data and logs, and in which mesosctl keeps replaced files."""
+    """Return the directories in which a host's services keep their data and logs, and mesosctl's own directory."""
     folders = ["/var/lib/mesosctl"]
     for component in components.list_components(host):
         folders += component.folders(cluster, host).all

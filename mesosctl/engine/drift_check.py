@@ -1,21 +1,24 @@
-"""The drift check: one read-only shell program on each host compares the desired state with what the host has.
+"""The drift check, which finds out where the hosts differ from their desired state.
 
-A "resource" is one piece of desired state, and a "stage" is a group of resources that are applied together. A "step" is
-a stage with the function that computes its resources from the cluster and a host's facts. The result of the check for
-one stage on one host is a "finding". A dry run only reports the findings. A real run applies each stage to the hosts
-that differ in it, with a program that checks each resource again.
+The desired state consists of *resources*, such as files, packages and services. They are applied in *stages*, such as
+ZooKeeper and then the masters. A `Step` is a stage together with the function that computes the stage's resources from
+the cluster and from a host's facts.
 
-Applying a stage needlessly only costs time, but skipping one wrongly would be a false success. So a finding that a
-stage is up to date expires when any of these happens:
+One read-only shell program on each host checks the resources of all stages at once. The result for one stage on one
+host is a `StageFinding`. A dry run only reports the findings. A real run uses them to skip hosts: it applies each stage
+only to the hosts that differ in that stage.
 
-- The cluster or the facts from which its resources were computed are replaced.
-- Any program may have written to that host. A package or a command can change things that no resource describes.
-- A service changes on any host, if the stage requires a service to be ready. The required service may depend on the
-  changed one.
-- A sixth of the duration of the host's lock has passed. Only running a program on the host renews its lock.
+Applying a stage needlessly only costs time, but wrongly skipping a stage would report a false success. So a finding
+that a stage is up to date expires if any of these things happens:
 
-The host is then checked again, up to the next stage that is known to differ. No finding outlives the run. Restarts that
-an interrupted run has left undone are marked on the host, where the next drift check finds them.
+- The run replaces the cluster or the host's facts, so that the stage's resources may be different now.
+- A program may have written to the host. A package or a command can change things that no resource describes.
+- The stage requires a service to be ready, and a service has changed on any host. The required service may depend on
+  the changed service.
+- The finding is too old. The run has a lock on each host, which expires unless a program runs on that host and renews
+  it. So a host must not be skipped for too long.
+
+When a finding has expired, the host is checked again. Findings are never kept from one run to the next.
 """
 
 from __future__ import annotations
@@ -37,42 +40,40 @@ from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
 CHECKS_PER_LOCK = 6
-"""A finding lasts for the duration of a host's lock divided by this number. That is five minutes by default."""
+"""A finding expires after the duration of a host's lock divided by this number, which is five minutes by default."""
 
 
 @frozen(kw_only=True)
 class RunState:
-    """The state of a run when a host was checked. It is compared with the current state to tell if a finding
-    expired.
-    """
+    """The state of a run when a host was checked. It is used to tell whether a finding has expired."""
 
     cluster: Cluster
     facts: Facts
     writes: int
-    """The run's count of programs that may have written to the host."""
+    """How many of the run's programs may have written to the host so far."""
     service_changes: int
-    """The run's count of changes to services, on all hosts."""
+    """How many services the run has changed so far, on all hosts together."""
     time: float
 
 
 @frozen(kw_only=True)
 class StageFinding:
-    """What the check found in one stage of a host.
+    """What the check has found for one stage on one host.
 
-    It does not keep the resources, because those of a large cluster would take too much memory.
+    The finding does not keep the stage's resources, because in a large cluster they would take too much memory.
     """
 
     checked_in: RunState
     """The state of the run at the time of the check."""
     results: Sequence[Result] = ()
-    """Empty if the stage gives the host no resources."""
+    """A result for each of the stage's resources. It is empty if the stage has no resources for this host."""
     notes: Sequence[str] = ()
     differs: bool = False
     """Whether applying the stage would have anything to do. It is also true if the check could not tell."""
     notified: frozenset[str] = frozenset()
     """The services that the stage's changes would restart."""
     awaits_service: bool = False
-    """Whether the stage is up to date only while one of its services is ready."""
+    """Whether the stage requires one of its services to be ready, for example to answer requests."""
     error: TransportError | None = None
     """Why the program ended before it had checked the whole stage."""
 
@@ -85,17 +86,19 @@ class DriftCheck:
         self._steps = steps
         self._mode = mode
         self._findings: dict[str, dict[int, StageFinding]] = {host.name: {} for host in run.hosts}
-        """The findings by host name and by position of the step, for the steps that the run has not taken yet."""
+        """The findings for the steps that the run has not reached yet, by host name and then by the step's position."""
         self._notified: dict[str, frozenset[str]] = dict.fromkeys(self._findings, frozenset())
-        """For each host, the services that the stages reported so far would restart."""
+        """For each host, the services that the changes in the already reported stages would restart."""
 
     def find_hosts_to_change(self, position: int, cluster: Cluster) -> list[Host]:
-        """Return the hosts that a step has to be applied to, and add the results of all other hosts to the report.
+        """Return the hosts that the step at `position` must be applied to.
 
-        In a dry run the list is empty, because all results come from the check.
+        For all other hosts, the results of the check are added to the run's report. In a dry run nothing is applied, so
+        the list is empty.
         """
         run, stage = self._run, self._steps[position].stage
 
+        # `run.alive` are the hosts that have not failed. `on_hosts` calls a function for each host in parallel.
         unchecked = [host for host in run.alive if not self._has_current_finding(host, position, cluster)]
         run.on_hosts(stage.name, unchecked, lambda host: self._check_host(host, position, cluster), shown=False)
 
@@ -103,8 +106,9 @@ class DriftCheck:
         hosts = [host for host in run.alive if findings[host.name].results]
         names_to_change = {host.name for host in hosts if self._needs_applying(findings[host.name])}
 
-        # If one member of a replicated service needs the stage, include all of them. Whether one may restart depends on
-        # the state of all the others at that moment. A host is a member if the run or `cluster` gives it the role.
+        # The stage may belong to a replicated service, such as ZooKeeper, whose hosts have `role`. If one of these
+        # hosts needs the stage, include all of them, because one may restart only if the others are healthy at that
+        # moment. `cluster` may have other roles than the run began with, and a role in either counts.
         role = stage.quorum_role or stage.rolling_role
         if names_to_change and role:
             names_to_change |= {host.name for host in hosts if host.has(role) or cluster.host(host.name).has(role)}
@@ -117,7 +121,7 @@ class DriftCheck:
         return self._mode.write and finding.differs and not finding.error
 
     def _has_current_finding(self, host: Host, position: int, cluster: Cluster) -> bool:
-        """Return whether a step's finding still holds, by the rules at the top of this module."""
+        """Return whether the host has an unexpired finding for this step. The module's docstring has the rules."""
         run, finding = self._run, self._findings[host.name].get(position)
         if not finding:
             return False
@@ -134,11 +138,12 @@ class DriftCheck:
         if finding.awaits_service and checked_state.service_changes != run.service_changes:
             return False
 
+        # The host's lock lasts slightly longer than `host_timeout`.
         is_recent = time.monotonic() - checked_state.time < run.options.host_timeout / CHECKS_PER_LOCK
         return is_recent and checked_state.writes == run.writes[host.name]
 
     def _check_host(self, host: Host, first: int, cluster: Cluster) -> None:
-        """Check the step at `first` and those after it with one program, and store a finding for each."""
+        """Check the step at position `first` and the later steps with one program. Store a finding for each step."""
         run, findings = self._run, self._findings[host.name]
         state = RunState(
             cluster=cluster,
@@ -155,30 +160,32 @@ class DriftCheck:
         for later in self._list_steps_worth_checking(host, first + 1, cluster):
             by_step[later] = self._compute_resources(host, later, state)
 
-        # The check never writes, even in a real run, whose own mode has `write` set.
+        # `self._mode.write` is set in a real run. The check itself must never write, so it uses a read-only mode.
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
-        # Do not ask the members of a quorum who leads. The stage does that itself, just before it restarts any of them.
+        # Do not ask the members of a quorum which of them is the leader. Applying the stage asks that anyway, just
+        # before any of them is restarted.
         mode = replace(mode, asks_members=False)
         resources = list(chain.from_iterable(by_step.values()))
         stage_name = self._steps[first].stage.name
         reader, error = run.check_stages(host, stage_name, resources, mode, self._notified[host.name])
 
-        # In a real run, ignore a failed resource for now, because an earlier stage may remove the cause. If it does
-        # not, the resource fails again when it is applied.
+        # In a real run, ignore a resource whose check has failed, because applying an earlier stage may remove the
+        # cause. Otherwise the resource will fail again when it is applied.
         if self._mode.write and reader.failed:
             error = None
         findings.update(_split_into_findings(by_step, reader, state, error))
 
-        # A real run drops the host at once, so the error goes into the first stage. A dry run reports the error in the
-        # stage that it interrupted, or in the first stage if it came after all results.
+        # Decide which stage reports the error. A real run must stop using the host at once, so it uses the first stage.
+        # In a dry run, the stage that was cut short already has the error. If no stage was cut short, the first stage
+        # gets the error.
         has_failed_stage = any(finding.error for finding in findings.values())
         if error and (self._mode.write or not has_failed_stage):
             findings[first] = replace(findings[first], results=_mark_skipped(by_step[first]), error=error)
 
     def _list_steps_worth_checking(self, host: Host, start: int, cluster: Cluster) -> Iterator[int]:
-        """Yield the positions of the steps from `start` on, and stop before the first that is known to need applying.
+        """Yield the positions of the steps from `start` on. Stop before a step that is already known to need applying.
 
-        Applying that step would make all later findings expire.
+        Applying that step will make all later findings expire, so checking the later steps now would be wasted.
         """
         for position in range(start, len(self._steps)):
             is_current = self._has_current_finding(host, position, cluster)
@@ -189,14 +196,16 @@ class DriftCheck:
     def _compute_resources(self, host: Host, position: int, state: RunState) -> Sequence[Resource]:
         """Return a step's resources, in the order in which they would be applied.
 
-        A real run applies the "shared" resources last. Those restart services that belong to other software.
+        A real run restarts the services of other software last, so it moves the resources that concern such services to
+        the end.
         """
         resources = self._steps[position].resources(state.cluster, state.cluster.host(host.name), state.facts)
         return sorted(resources, key=concerns_foreign_service) if self._mode.write else resources
 
     def _report_finding(self, host: Host, stage: str, finding: StageFinding) -> None:
-        """Add a finding to the report as the host's result for the stage. If it has an error, raise that to drop the
-        host.
+        """Add a finding to the report, as the host's result for the stage.
+
+        If the finding has an error, raise it. `on_hosts` then marks the host as failed.
         """
         self._run.add_results(host, stage, finding.results, finding.notes)
         self._notified[host.name] |= finding.notified
@@ -207,9 +216,10 @@ class DriftCheck:
 def _split_into_findings(
     by_step: Mapping[int, Sequence[Resource]], reader: ResultReader, state: RunState, error: TransportError | None
 ) -> Iterator[tuple[int, StageFinding]]:
-    """Divide the results of one program among the steps that it has checked, and yield each position with its finding.
+    """Divide the results of one program among the steps that it has checked. Yield each step's position and finding.
 
-    `by_step` has the resources of each step, in the order in which the program checked them.
+    `by_step` has the resources of each step, in the order in which the program checked them. `reader` has the program's
+    results, by the index of the resource.
     """
     start = 0
     for position, resources in by_step.items():
@@ -219,7 +229,8 @@ def _split_into_findings(
         results = [reader.results[index] for index in indices if index in reader.results]
         is_checked = len(results) == len(resources) and all(result.status is not Status.FAILED for result in results)
         pending = [item for item, result in zip(resources, results, strict=False) if result.status is Status.PENDING]
-        # Such a resource needs no change itself, but leaves something to do for a program that writes.
+        # An "unfinished" resource needs no change, but a real run would still have work to do for it, such as deleting
+        # a leftover file.
         has_unfinished_work = not reader.unfinished.isdisjoint(indices)
 
         finding = StageFinding(

@@ -1,7 +1,7 @@
 """Recognises why something failed on a host, and builds an error with advice on what to do about it.
 
-A "cause" is a short id such as `no-space`, which also appears in reports. The table `KNOWN_CAUSES` recognises a cause
-by the messages that the host's tools print, and has the advice ("fix") for it.
+A "cause" is a short id such as `no-space`, which also appears in reports. The table `KNOWN_CAUSES` lists, for each
+cause, the messages by which it can be recognised, and the advice ("fix") for the user.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 _FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
-"""The causes whose fix in KNOWN_CAUSES contains the placeholder `{command}`."""
+"""The causes whose fix tells the user to run a command. The fix has the placeholder `{command}` for its name."""
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -96,18 +96,22 @@ KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
         "the host's package sources do not contain it: check the repository and proxy settings of the inventory",
     ),
 )
-"""For each cause: its id, the texts that the host's tools print in that case, and the fix. The first match wins.
+"""Each row has a cause's id, the texts that the host's tools print in that case, and the fix.
 
-A cause without such texts is detected by mesosctl's own shell programs, which report its id.
+The first matching row is used. A row without texts is for a cause that mesosctl's own shell programs detect, and report
+by its id.
 """
 
 
 def classify_failure(host: str, result: Result) -> TransportError:
-    """Return the error for a resource that failed on a host. For a service, it quotes the log line that says why."""
+    """Return the error for a resource, such as a file, a package or a service, that has failed on a host.
+
+    For a service, the error quotes the line of its log that explains the failure.
+    """
     cause, fix = _match_cause(result.message, result.cause) or ("resource", None)
     message = result.message
     if result.resource.startswith("service "):
-        # services.sh prints the error lines of the service's log after a blank line.
+        # The message of a failed service ends with a blank line, followed by the error lines from the service's log.
         service_message, _, log_text = message.rpartition("\n\n")
         message = _add_reason_from_log(service_message, log_text.splitlines()) if service_message else message
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
@@ -116,8 +120,9 @@ def classify_failure(host: str, result: Result) -> TransportError:
 def make_lock_error(host: str, reason: str, reported_cause: str = "", holder: str = "") -> TransportError:
     """Return the error for a host that could not be locked.
 
-    If another run of mesosctl has the lock, `holder` describes that run. Otherwise the lock could not be written:
-    `reason` is the host's message, and `reported_cause` is the id of the cause, if the host has reported one.
+    mesosctl locks a host before it changes it. If another run of mesosctl has the lock, `holder` describes that run.
+    Otherwise the lock file could not be written. In that case `reason` is the host's message, and `reported_cause` is
+    the id of the cause if the host has reported it.
     """
     if holder:
         return LockedError(host, Holder.parse(holder))
@@ -126,7 +131,10 @@ def make_lock_error(host: str, reason: str, reported_cause: str = "", holder: st
 
 
 def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | None:
-    """Return the id and the fix of the first cause that is `reported_cause` or has a text in `message`, or None."""
+    """Return the id and the fix of the first matching row of `KNOWN_CAUSES`, or None.
+
+    A row matches if its id is `reported_cause`, or if one of its texts occurs in `message`.
+    """
     for cause, signs, fix in KNOWN_CAUSES:
         if cause == reported_cause or any(sign.lower() in message.lower() for sign in signs):
             return cause, fix.format(command="bootstrap")
@@ -134,22 +142,23 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
 
 def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
-    """Return the failure with a fix that tells the user to run `command`, where it would otherwise say `bootstrap`."""
+    """Return the failure with a fix that tells the user to run `command`, instead of the default `bootstrap`."""
     fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _FIXED_BY_INSTALLING}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 
 def make_crash_loop_error(host: str, service: str, error_lines: Sequence[str]) -> TransportError:
-    """Return the error for a service that keeps exiting. It quotes the most telling of its log's `error_lines`."""
+    """Return the error for a service that keeps exiting. It quotes the line of `error_lines` that best explains why."""
     message = _add_reason_from_log("the service keeps exiting", error_lines).partition("\n")[0]
     result = Result(resource=f"service {service}", status=Status.FAILED, message=message, cause=KEEPS_EXITING)
     return classify_failure(host, result)
 
 
 def _add_reason_from_log(message: str, error_lines: Sequence[str]) -> str:
-    """Return `message` with the most telling of a log's `error_lines` added to its first line.
+    """Append the log line that best explains a failure to the first line of `message`, and return the new message.
 
-    The other log lines follow at the end. A line that matches a known cause is preferred.
+    `error_lines` are the error lines of the log. A line that matches a known cause is preferred. The remaining lines
+    are added at the end of the message.
     """
     reason_line = find_reason_line([line for line in error_lines if _match_cause(line)] or error_lines)
     first_line, *other_lines = message.splitlines()

@@ -1,9 +1,9 @@
 """Gathers the facts of a host: its operating system, packages, services, ports, and what mesosctl has installed.
 
-Every command that works on hosts does this first, in one round trip per host, because the desired state depends on the
-facts. The `*.sh` files of the package `facts` are joined into one shell program. It prints lines of the form `NONCE KEY
-VALUE`, where the nonce is a random word that sets them apart from other output. `FactsReader` and the modules of that
-package parse the lines into a `Facts`.
+Every command that works on hosts gathers their facts first, because a host's desired state depends on them. This takes
+one round trip for each host. The `*.sh` files of the package `facts` are joined into one shell program, which prints
+lines of the form `NONCE KEY VALUE`. The nonce is a random word that distinguishes these lines from other output.
+`FactsReader` collects the lines, and converts them to a `Facts` object.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ TOPICS = {
     "disks": disks,
     "proxy": proxy,
 }
-"""The topics for which the package `facts` has both a Python module and a `.sh` file of that name."""
+"""The modules of the package `facts` that have a `.sh` file of the same name, and that supply variables for it."""
 _FINAL_SCRIPTS = ("identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
 
@@ -78,16 +78,20 @@ def gather(
     prerequisites: bool = True,
     awaited: Awaited = ignore_progress,
 ) -> Facts:
-    """Run the facts program on a host, and return its facts.
+    """Run the facts program on a host, and return its facts. `execute` runs a shell program on that host.
 
-    With a `lock`, the host is locked first, for a command that will change it. `awaited` is called with the lock's
-    holder if the program has to wait for that lock.
+    A command that will change the host passes a `lock`, and the program then locks the host first. If it has to wait
+    for the lock, the callback `awaited` is called with a description of the lock's holder.
 
-    Costly facts come in optional groups (`Extra`), and a group that was not gathered is marked as such. `deep` gathers
-    the results of network tests (PREFLIGHT), and finds other programs that use our files or ports (OCCUPANTS). With
-    `prerequisites`, it also gathers what an installation needs, such as free disk space (PREREQUISITES).
+    Some facts are costly, and are only gathered on request. They form the groups of the enum `Extra`:
 
-    Raises TransportError if the host is locked or its output is incomplete.
+    - PREFLIGHT, the results of network tests, is gathered with `deep`.
+    - OCCUPANTS, the other programs that use mesosctl's files or ports, is also gathered with `deep`.
+    - PREREQUISITES, such as free disk space, is gathered only if both `deep` and `prerequisites` are true.
+    - PACKAGES is never gathered here.
+
+    The groups that were not gathered are marked as missing in the result. Raises TransportError if the host could not
+    be locked, or if its output is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
@@ -101,7 +105,7 @@ def gather(
         raise make_connection_lost_error(host.name)
 
     gathered = reader.build_facts()
-    # Remember when the host's certificates expire, so that a warning can be printed later.
+    # Record when the host's certificates expire, so that the command can warn about them at its end.
     certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
         omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
@@ -152,21 +156,21 @@ class FactsReader(PrintedValues):
         self._awaited = awaited
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
-        """The host's clock is at least `clock` seconds ahead of ours, and at most `clock_uncertainty` seconds more.
+        """The host's clock is ahead of this machine's by between `clock` and `clock + clock_uncertainty` seconds.
 
-        Both are valid only if this reader was created before the program was sent.
+        The values are valid only if this reader was created before the program was sent.
         """
 
     @property
     def locked(self) -> str:
-        """The reason why the host's lock could not be taken, or "" if it was taken."""
+        """The reason why the host's lock could not be taken. It is "" if the lock was taken, or was not needed."""
         return self.first("lock").partition(" ")[2]
 
     def add_line(self, line: str) -> None:
-        """Store a line, and handle the two that cannot wait until the end.
+        """Store a line of the program's output. Lines with two of the keys must also be handled immediately.
 
-        `awaited` means that the program waits for the host's lock, which is reported at once. `clock` has the host's
-        time, which is compared with ours as it arrives.
+        The key `awaited` says that the program is waiting for the host's lock, and the user should learn that at once.
+        The key `clock` has the host's time, which must be compared with this machine's time on arrival.
         """
         super().add_line(line)
         if line.startswith(f"{self._prefix}awaited "):
@@ -177,7 +181,11 @@ class FactsReader(PrintedValues):
             self.clock_uncertainty = max(0.0, answered_at - self._asked_at)
 
     def build_facts(self) -> Facts:
-        """Return the facts that the collected lines describe. Call this after the program has ended."""
+        """Return the facts that the collected lines describe. Call this after the program has ended.
+
+        `first(key)` returns the first value that was printed for a key, and `all(key)` returns all values. `pairs(key)`
+        splits each value at its first space.
+        """
         # The padding makes missing fields empty.
         os_id, version, codename, like = [*self.first("os").split("|"), "", "", "", ""][:4]
         kernel = self.first("kernel").split()  # host name, kernel release, architecture
@@ -219,6 +227,7 @@ class FactsReader(PrintedValues):
             docker=self.first("docker"),
             cgroup=self.first("cgroup"),
             memory_cgroup=not self.first("no_memory_cgroup"),
+            # Clusterd is a fork of Apache Mesos.
             clusterd=bool(self.first("clusterd")),
             homes=dict(self.pairs("home")),
             groups=dict(self.pairs("group")),
@@ -257,6 +266,8 @@ class FactsReader(PrintedValues):
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
+            # `identity` says which cluster the host belongs to. `record` has the host's copy of the cluster's list of
+            # hosts and of its secrets.
             identity=identity.read(self),
             record=record.read(self),
         )
@@ -271,9 +282,10 @@ def _detect_family(os_id: str, like: str) -> str:
 
 
 def _choose_package_manager(family: str, installed: list[str]) -> str:
-    """Return the installed package manager that belongs to the OS family, or else any installed one.
+    """Return the installed package manager that belongs to the OS family, or else any installed package manager.
 
-    A host may have the other family's package manager too, as a mere tool.
+    A host may also have the other family's package manager, for example dnf on Debian, without using it for its own
+    packages.
     """
     wants_apt = family == "debian"
     native = [name for name in installed if (name == "apt") == wants_apt]
@@ -313,7 +325,7 @@ def _parse_mount(value: str) -> tuple[str, Mount]:
 
 
 def parse_knock(value: str) -> tuple[tuple[str, int], str]:
-    """Parse a connection attempt of deep_facts.sh, `ADDRESS PORT RESULT`, into `((address, port), result)`."""
+    """Parse the result of an attempt to connect to a port, `ADDRESS PORT RESULT`, into `((address, port), result)`."""
     address, port, result = value.split()
     return (address, int(port)), result
 

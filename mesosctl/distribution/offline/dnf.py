@@ -1,9 +1,11 @@
 """Downloads packages of the RHEL family, with all their dependencies, for an offline bundle.
 
-A bundle is one file from which hosts without internet access are installed. The dnf of this machine resolves and
-downloads the packages in a private root directory (see `root.py`), through its own configured proxy. Every rpm must be
-signed with a key that one of the repositories lists. Those keys go into the bundle, so that the hosts can verify the
-signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).
+An offline bundle is one file with everything that hosts without internet access need. This machine's dnf resolves and
+downloads the packages, and uses the proxy from its own configuration. It runs with an empty root directory, so it
+neither uses nor changes this machine's installed packages.
+
+Every rpm must be signed with a key that one of the repositories lists. Those keys go into the bundle, so that the hosts
+can verify the signatures again. See dnf(8), dnf.conf(5) and createrepo_c(8).
 """
 
 from __future__ import annotations
@@ -23,12 +25,13 @@ from mesosctl.errors import MesosctlError, RefusedError
 
 DNF_VARIABLES_DIR = Path("/etc/dnf/vars")
 FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
-"""The file name of an rpm in a bundle, as an rpm query format.
+"""The name that an rpm gets in a bundle, as a query format for `rpm`.
 
-It is independent of the repository's file name, and can also be derived from a row of dnf's transaction table.
+A repository may use any name for the file. This form is used instead, because it can also be built from a row of the
+table that dnf prints before it installs.
 """
 TRANSACTION_ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
-"""Matches a row of dnf's transaction table: name, architecture, version, repository and size.
+"""Matches a row of the table that dnf prints before it installs: name, architecture, version, repository, size.
 
 After a long value, dnf continues the row on the next line.
 """
@@ -36,14 +39,18 @@ UNITS = {"": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
 
 
 class DnfRoot(PackageRoot):
-    """A private dnf installation that uses the repositories of the user's .repo files and those of the inventory."""
+    """A private dnf installation for one target system, such as Rocky 9 on x86_64.
+
+    Callers use `update`, then `find_missing_downloads` and `fetch`, and finally `build_repository`.
+    """
 
     def __init__(
         self, folder: Path, system: TargetSystem, files: Sequence[Path], others: Sequence[SignedRepository] = ()
     ) -> None:
         """Check that the needed programs are installed, and set up dnf's directories and repositories in `folder`.
 
-        `files` are the .repo files, and `others` are the repositories that the inventory adds.
+        `files` are the user's .repo files, which define the distribution's repositories. `others` are additional
+        repositories that the cluster needs, such as Docker's.
         """
         super().__init__(folder, system)
         repositories = read_repositories(files, others)
@@ -64,6 +71,8 @@ class DnfRoot(PackageRoot):
             repositories.write(file, space_around_delimiters=False)
 
         self._installation = self._work / "root"
+        # Repository URLs may use this machine's dnf variables, so copy them. Leave out the release and the
+        # architecture, which must be those of the target system.
         if DNF_VARIABLES_DIR.is_dir():
             skip_platform_variables = shutil.ignore_patterns("releasever", "arch", "basearch")
             shutil.copytree(DNF_VARIABLES_DIR, self._installation / "etc/dnf/vars", ignore=skip_platform_variables)
@@ -71,7 +80,8 @@ class DnfRoot(PackageRoot):
     def list_package_groups(self) -> list[Sequence[str]]:
         """Return all packages as one group, so that dnf resolves their dependencies together.
 
-        Some dependencies of an rpm apply only if another package is installed too.
+        Resolving them separately could miss packages, because some dependencies of an rpm apply only if another package
+        is installed too.
         """
         return [[name for names in super().list_package_groups() for name in names]]
 
@@ -87,15 +97,17 @@ class DnfRoot(PackageRoot):
         return {download for download in self._resolve_dependencies(packages) if download.file not in downloaded}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
-        self._resolve_dependencies(packages)  # fills `_resolved`, which `build_repository` reads
+        # This call caches the list of files, which `build_repository` needs.
+        self._resolve_dependencies(packages)
         options = ("--assumeyes", "--downloadonly", f"--downloaddir={self._rpms}")
         self._download(self._build_dnf_command(*options, "install", *packages), progress)
 
     def build_repository(self) -> dict[str, Path]:
         """Verify the signatures of the downloaded rpms, and build the repository metadata for them.
 
-        Returns the packages and the index by their file names in the bundle. The index is a tar archive of `repodata`,
-        including the signing keys. An rpm with an invalid signature is deleted, and MesosctlError is raised.
+        Return the local path of the index and of each package, by the name that the file will have in the bundle. The
+        index is a tar archive of `repodata`, including the signing keys. If an rpm has an invalid signature, delete it
+        and raise MesosctlError.
         """
         downloaded = self._find_downloaded_rpms()
         repository_dir = self._work / "repository"
@@ -151,7 +163,8 @@ class DnfRoot(PackageRoot):
 
     def _check_tools(self) -> None:
         """Raise RefusedError unless this machine has dnf 4, rpm and createrepo_c, and can run dnf as root."""
-        programs = ("dnf", "rpm", "createrepo_c", *self._as_root[:1])  # the last is `unshare`, unless we are root
+        # `unshare` is needed too, unless this process runs as root.
+        programs = ("dnf", "rpm", "createrepo_c", *self._as_root[:1])
         if missing := [name for name in programs if not shutil.which(name)]:
             raise RefusedError(
                 f"a bundle for {self._system.os} needs programs that this machine lacks: {', '.join(missing)}",
@@ -220,8 +233,8 @@ def parse_transaction_table(output: str) -> set[Download]:
 def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository]) -> configparser.ConfigParser:
     """Merge the enabled repositories of the .repo `files` and the repositories `others` into one configuration.
 
-    Signature checks are turned on for all of them. Raises RefusedError if a file is invalid, a repository has no key,
-    or no repository is enabled.
+    Signature checks are turned on for every repository. Raises RefusedError if a file is invalid, a repository has no
+    key, or no repository is enabled.
     """
     strict = {"gpgcheck": "1", "skip_if_unavailable": "0"}
     merged = configparser.ConfigParser(interpolation=None)

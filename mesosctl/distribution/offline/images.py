@@ -1,6 +1,7 @@
-"""Saves Docker images to files for an offline bundle, from which hosts without internet access are installed.
+"""Saves Docker images to files for an offline bundle.
 
-The images come from this machine's Docker engine, which first pulls those that it does not have.
+An offline bundle is one file with everything that hosts without internet access need. The images come from this
+machine's Docker engine. If the engine does not have an image, it pulls the image first.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.support.atomic_files import replacing
 
 LAYERS = "{{.Created}} {{json .RootFS.Layers}}"
-"""A format for `docker image inspect` that identifies an image. Its output is the same on every engine."""
+"""A format for `docker image inspect` that identifies an image. The same image gives the same text on any engine."""
 
 
 def check(names: tuple[str, ...]) -> None:
@@ -36,9 +37,9 @@ def check(names: tuple[str, ...]) -> None:
 
 
 def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Path]:
-    """Save an image to a file in `folder`, and return its manifest entry and the path of the file.
+    """Save an image to a file in `folder`. Return the image's entry for the bundle's manifest, and the file's path.
 
-    The image is pulled first if the engine does not have it. `architecture` is Docker's name for it, such as `amd64`.
+    The image is pulled first if the engine does not have it. `architecture` is spelled as in Docker, such as `amd64`.
     Raises MesosctlError.
     """
     is_missing = bool(_find_docker_error("image", "inspect", name))
@@ -56,7 +57,8 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
 def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
     """Write the output of `docker save` to `target`, compressed with gzip. Raises MesosctlError.
 
-    The gzip header has no name and no time, so that the same image always gives the same bytes.
+    `selection` has the arguments that select the image. The gzip header has no name and no time, so that the same image
+    always gives the same bytes.
     """
     with subprocess.Popen(["docker", "save", *selection], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout
@@ -69,9 +71,11 @@ def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
 def _select_variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
     """Return the docker arguments that select the image for an architecture, and the image's `LAYERS` text.
 
-    With containerd's image store, which is the default in Docker 29, one name can have several variants. The name alone
-    then selects the variant for this machine. Older engines keep only one variant and do not know `--platform`, so the
-    name alone is tried first. Raises MesosctlError if the engine has no variant for the architecture.
+    With containerd's image store, which is the default in Docker 29, an image can have a variant for each architecture.
+    The name alone selects the variant for this machine, and `--platform` selects another variant. Older engines keep
+    only one variant and reject `--platform`. So this function first tries the name alone.
+
+    Raises MesosctlError if the engine has no variant for the architecture.
     """
     platform = ("--platform", f"linux/{architecture}")
     other_architecture = ""

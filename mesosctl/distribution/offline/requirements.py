@@ -1,9 +1,11 @@
-"""Works out which packages and repositories an offline bundle needs for an inventory on an operating system.
+"""Works out which packages and repositories an offline bundle needs for a cluster on an operating system.
 
-A bundle is one file from which hosts without internet access are installed. A "system" (`TargetSystem`) is an operating
-system release on one architecture. "Facts" are what a host reports about itself. To find the packages, this module
-makes up the facts of a freshly installed host, and asks each component (ZooKeeper, Docker …) what it would install
-there.
+An offline bundle is one file with everything that hosts without internet access need. A "system" (`TargetSystem`) is an
+operating system release on one architecture.
+
+Normally each component (ZooKeeper, Docker …) chooses its packages from a host's `Facts`, which the host reports about
+itself. Here there may be no host to ask. So this module makes up the facts of a freshly installed host, and asks each
+component what it would install on that host.
 """
 
 from __future__ import annotations
@@ -29,7 +31,8 @@ from mesosctl.tasks.packages import tools
 RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
 """The supported systems of the RHEL family.
 
-Release 8 would also need the metadata of dnf modules, and release 10 a package that matches each host's kernel.
+Release 8 is not supported, because a bundle for it would also need the metadata of dnf modules. Release 10 is not
+supported, because it would need a package that matches each host's kernel.
 """
 RELEASES = {
     "debian:12": ("bookworm", "glibc 2.36"),
@@ -42,7 +45,7 @@ RELEASES = {
 """The codename and the C library of each system that the user can select by name, without contacting a host."""
 DISTRIBUTIONS = ("debian", "ubuntu")
 EXTRA = "Extra packages"
-"""The component title under which the manifest lists the additional packages that the user has asked for."""
+"""The key in `TargetSystem.components` for the additional packages that the user has asked for."""
 
 
 def parse_system(os: str, architecture: str) -> TargetSystem:
@@ -93,7 +96,10 @@ def make_fresh_host_facts(system: TargetSystem) -> Facts:
 
 
 def find_offered_python(system: TargetSystem) -> str:
-    """Return the RHEL-family Python package that the bundle has for this system, or "" if it has none."""
+    """Return the name of the Python package among the system's packages, such as `python3.12`, or "".
+
+    This matters only for the RHEL family, which has several Python packages to choose from.
+    """
     names = {name for component in system.components.values() for name in component}
     return next((name for name in RHEL_PACKAGES if name in names), "")
 
@@ -101,8 +107,8 @@ def find_offered_python(system: TargetSystem) -> str:
 def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
     """Raise RefusedError if no bundle can be created for this cluster on these systems.
 
-    That is the case for an unsupported system, for Docker from the distribution on the RHEL family, and for a Mesos
-    repository without a signing key.
+    There are three reasons. A system may be unsupported. The cluster may want the distribution's Docker package, which
+    the RHEL family does not have. Or the repository of Mesos may have no signing key.
     """
     for system in systems:
         if not is_supported(system):
@@ -111,7 +117,8 @@ def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> 
                 fix="point these hosts at a mirror of their repositories",
             )
 
-    only_dnf = all(system.manager == "dnf" for system in systems)  # in a mixed fleet, the agents may run Debian
+    # If only some systems use dnf, the agents may all be on the other systems, so there is no reason to refuse.
+    only_dnf = all(system.manager == "dnf" for system in systems)
     if only_dnf and cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
         raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
 
@@ -124,15 +131,15 @@ def check_bundle_possible(cluster: Cluster, systems: Sequence[TargetSystem]) -> 
 
 
 def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
-    """Return the repositories that `bootstrap` would add to a host with internet access: Docker's and that of Mesos."""
+    """Return the repositories of Docker and of Mesos, if `bootstrap` would add them to a host with internet access."""
     facts = make_fresh_host_facts(system)
     mesos = cluster.distribution
     needed: list[SignedRepository] = []
     if cluster.with_role(Role.AGENT) and docker.choose_engine_source(cluster, facts) == "docker":
         needed.append(SignedRepository("docker", *docker.locate_repository_and_key(cluster, facts)))
 
-    # For Clusterd, a third party's build of Mesos, the repository depends on the system. Other packages stay as they
-    # are.
+    # Clusterd is a third party's build of Mesos, and its repository depends on the system. `resolve_packages` fills in
+    # that repository. It returns any other build unchanged.
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.resolve_packages(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
@@ -143,9 +150,10 @@ def list_extra_repositories(cluster: Cluster, system: TargetSystem) -> list[Sign
 def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
     """Return a copy of `system` whose `components` lists every package that the cluster needs on that system.
 
-    Every host of the cluster is assumed to run the system. The `extra` packages are added under their own title.
+    Every host of the cluster is assumed to run the system. The `extra` packages are listed under the key `EXTRA`.
     """
-    # List `extra` as a component already, because a Python among those packages is the one that the hosts will use.
+    # If `extra` includes a Python package, the hosts will use that Python. So the facts must be made from a system that
+    # already has the `extra` packages.
     facts = make_fresh_host_facts(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     by_component: dict[str, dict[str, None]] = {}  # each inner dict is an ordered set of package names
     for host in cluster.hosts:
@@ -166,9 +174,10 @@ def add_required_packages(cluster: Cluster, system: TargetSystem, extra: Sequenc
 def list_component_packages(
     cluster: Cluster, host: Host, facts: Facts, components: Iterable[str] = tasks.COMPONENT_NAMES
 ) -> Iterator[tuple[str, Packages]]:
-    """Yield the `Packages` resources that these components need on a host, each with the title of its component."""
+    """Yield the packages that these components need on a host, as pairs of the component's title and a `Packages`."""
     for name in components:
-        # This component installs no packages, and computing its resources would require the SSH keys.
+        # A component's resources are the files, services and packages that it needs. Skip `ssh_keys`: it installs no
+        # packages, and computing its resources would require the SSH keys.
         if name != "ssh_keys":
             module = tasks.module_of(name)
             yield from ((module.TITLE, item) for item in _select_packages(module.resources(cluster, host, facts)))

@@ -1,8 +1,9 @@
 """The base class for downloading the packages of an offline bundle with apt (`apt.py`) or dnf (`dnf.py`).
 
-A bundle is one file from which hosts without internet access are installed. The package manager works in a private root
-directory in which nothing is installed. So it downloads every dependency, works for any release of the target
-distribution, and leaves this machine's own packages and package lists untouched.
+An offline bundle is one file with everything that hosts without internet access need. To download the packages, the
+package manager runs with a private root directory in which nothing is installed. It therefore downloads every
+dependency, and works for any release of the target distribution. This machine's own packages and package lists stay
+untouched.
 """
 
 from __future__ import annotations
@@ -34,12 +35,12 @@ class Download(NamedTuple):
 
 
 class SignedRepository(NamedTuple):
-    """A repository that the inventory adds to those of the distribution."""
+    """A repository that the cluster needs in addition to the distribution's repositories."""
 
     name: str
-    """The section of the inventory that it comes from: `docker` or `distribution`."""
+    """The section of the cluster's inventory file that configures the repository: `docker` or `distribution`."""
     address: str
-    """The repository's URL. For apt, the suite and the components follow it."""
+    """The repository's URL. For apt, the URL is followed by the suite and the components, as in a sources.list."""
     key: str
     """The URL of its signing key."""
 
@@ -62,7 +63,10 @@ class PackageRoot(ABC):
         self._environment = {**os.environ, "LC_ALL": "C"}
 
     def list_package_groups(self) -> list[Sequence[str]]:
-        """Return the system's package names, in the groups whose dependencies are resolved together."""
+        """Return the system's package names in groups. The dependencies of each group are resolved together.
+
+        By default, there is a group for each component, such as ZooKeeper or Docker.
+        """
         return list(self._system.components.values())
 
     @abstractmethod
@@ -79,8 +83,9 @@ class PackageRoot(ABC):
 
     @abstractmethod
     def build_repository(self) -> dict[str, Path]:
-        """Verify the downloads and index them as a flat repository. Return its files by their names in the
-        repository.
+        """Verify the downloads, and write an index that makes them a flat repository.
+
+        Return the local path of the index and of each package, by the file's name in that repository.
         """
 
     def count_downloaded_bytes(self) -> int:
@@ -139,7 +144,7 @@ class PackageRoot(ABC):
         return self._make_error(output, "run this again: it continues where it stopped")
 
     def _make_error(self, output: str, fix: str) -> MesosctlError:
-        """Return an error that quotes up to five explanatory lines of the output, or else the output's last part."""
+        """Return an error that quotes up to five lines that explain the failure, or else the end of the output."""
         reasons = dict.fromkeys(line.strip() for line in self._extract_error_lines(output))
         text = "\n  ".join(list(reasons)[:5]) or output.strip()[-500:]
         return MesosctlError(
