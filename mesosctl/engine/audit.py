@@ -199,11 +199,11 @@ def read_host_logs(run: Run) -> list[dict[str, Any]]:
 
 
 def _add_host_change(
-    runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str
+    runs: dict[str, dict[str, Any]], host: str, time: str, run_id: str, user: str, action: str, change: str
 ) -> None:
     """Add one line of a host's change log to the record of its run, and create that record if necessary."""
-    run_fields = {"result": UNKNOWN, "run": run, "time": _format_time(int(time)), "user": user, "action": action}
-    record = runs.setdefault(run, {**run_fields, "hosts": [], "changes": {}})
+    run_fields = {"result": UNKNOWN, "run": run_id, "time": _format_time(int(time)), "user": user, "action": action}
+    record = runs.setdefault(run_id, {**run_fields, "hosts": [], "changes": {}})
     # List the host both among the run's hosts and among the hosts that had this change.
     for host_names in (record["hosts"], record["changes"].setdefault(change, [])):
         if host not in host_names:

@@ -151,9 +151,9 @@ def _load_facts_script() -> str:
 class FactsReader(PrintedValues):
     """Collects the lines that the facts program prints, and converts them to a `Facts`."""
 
-    def __init__(self, nonce: str, awaited: Awaited = ignore_progress) -> None:
+    def __init__(self, nonce: str, on_lock_wait: Awaited = ignore_progress) -> None:
         super().__init__(nonce)
-        self._awaited = awaited
+        self._awaited = on_lock_wait
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
         """The host's clock is ahead of this machine's by between `clock` and `clock + clock_uncertainty` seconds.
