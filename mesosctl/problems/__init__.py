@@ -1,7 +1,7 @@
-"""Defines `Problem`, the record of something that is wrong with a cluster, or would be after an operation.
+"""Defines `Problem`, which describes something that is wrong with a cluster, or that an operation would break.
 
-Preflight checks, safety checks, `status` and `doctor` all report their findings as problems. The ids of problems are
-declared in `ids/`, and looked up through `catalogue`.
+The checks before an operation, `mesosctl status` and `mesosctl doctor` all report their findings as problems. The ids
+of problems are declared in `ids/`, and looked up through `catalogue`.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ class Problem:
     """The names of all hosts concerned. Empty if the problem concerns the whole cluster."""
     text: str
     fix: str = ""
-    """How to solve the problem without losing anything. It mentions a command wherever there is one."""
+    """How to solve the problem without losing anything. It includes a command if there is a suitable one."""
     _: KW_ONLY
     title: str = ""
     """A short headline for `mesosctl doctor`, which then shows `text` below it as the evidence."""
@@ -39,7 +39,10 @@ class Problem:
     may_be_accepted: bool = False
     """Whether `--accept` lets an operation continue despite the problem."""
     symptom_of: str = ""
-    """The id of a problem that can cause this problem. If the same host has both, this problem is only a symptom."""
+    """The id of another problem that can cause this problem.
+
+    If a host has both problems, this problem is treated as a mere symptom of the other.
+    """
 
     @property
     def where(self) -> str:

@@ -14,33 +14,35 @@ from mesosctl.problems import Problem
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """The refusals that do not stop an operation.
+    """Decides which refusals may be ignored during an operation.
 
-    An id that matches no refusal has no effect. Code that acts on an acceptance therefore looks at `problems`, the
-    refusals that were actually matched, and not at `ids`.
+    The operator may pass an id that matches no refusal, and such an id must have no effect. So code that needs to know
+    what was overridden reads `problems`, and not `ids`.
     """
 
     ids: Collection[str] = ()
     """The arguments of `--accept`, as the operator typed them."""
     waived: Collection[str] = ()
-    """The ids of refusals that would forbid the very purpose of the operation. They are overridden without
-    `--accept`.
+    """The ids of refusals that the operation itself overrides, without `--accept`.
+
+    For example, `recover quorum` waives the check that forbids dropping most ZooKeeper servers.
     """
     command: str = "bootstrap"
-    """The command whose `--accept` option an error message recommends, or "" if none is recommended."""
+    """The command to recommend in an error message, as in `COMMAND --accept ID`. If it is "", none is recommended."""
     problems: list[Problem] = field(default_factory=list)
     """The refusals that `ids` have matched so far. All copies of this object share the list."""
     announced: Collection[Problem] = ()
     """The accepted refusals that the plan showed to the operator.
 
-    While the plan is applied, their ids cover only the hosts and apps that were shown.
+    The safety checks run again while the plan is applied. `--accept` then covers only the hosts and apps that the
+    operator has seen in the plan.
     """
 
     def with_waived(self, *ids: str) -> Accepted:
         return replace(self, waived=(*self.waived, *ids))
 
     def as_announced(self) -> Accepted:
-        """Return a copy that treats the refusals matched so far as the ones that the plan showed."""
+        """Return a copy in which the refusals matched so far count as shown in the plan; see `announced`."""
         return replace(self, announced=tuple(self.problems))
 
     def covers(self, problem: Problem) -> bool:
@@ -56,11 +58,14 @@ class Accepted:
 
     @property
     def unmatched(self) -> list[str]:
-        """The typed ids that have matched no refusal."""
+        """The ids given to `--accept` that have matched no refusal."""
         return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
 
     def explain_ineffective_ids(self, refusals: Collection[Problem]) -> Iterator[str]:
-        """Yield a message for each id given to `--accept` that is unknown, or whose refusal cannot be overridden."""
+        """Yield a message for each useless id given to `--accept`.
+
+        An id is useless if it is unknown, or if it belongs to one of the `refusals` that cannot be overridden.
+        """
         if not self.ids:
             return
         from mesosctl.problems.catalogue import is_known, resolve_alias
@@ -73,7 +78,7 @@ class Accepted:
                 yield f"--accept {id} has no effect: there is no such id"
 
     def _exceeds_announced(self, problem: Problem) -> bool:
-        """Return whether a problem concerns more hosts or apps than the plan showed for its id."""
+        """Return whether a problem concerns a host or an app that the plan did not show under the same id."""
         announced = [earlier for earlier in self.announced if earlier.id == problem.id]
         announced_names = {name for earlier in announced for name in (*earlier.hosts, *earlier.apps)}
         return bool(announced) and not announced_names.issuperset((*problem.hosts, *problem.apps))

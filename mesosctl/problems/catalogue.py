@@ -1,7 +1,7 @@
 """Looks up the ids of problems, for `mesosctl explain ID` and for the option `--accept ID`.
 
-Every problem that mesosctl reports has a stable id, such as `agent-removed`. The modules in `ids/` declare them by
-subject, each with its meaning and advice, and this module collects those declarations.
+Every problem that mesosctl reports has a stable id, such as `agent-removed`. The package `ids` has a module for each
+subject, which declares ids with their meaning and advice. This module collects those declarations.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ _SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, a
 _BY_SUBJECT = [declaration for subject in _SUBJECTS for declaration in subject.IDS]
 DECLARATIONS: tuple[Declaration, ...] = tuple(row for kind in IdKind for row in _BY_SUBJECT if row.kind is kind)
 """All declarations, in the order of the manual: by kind, and then by subject."""
-# A declaration with aliases has only one id.
+# Only a declaration with a single id may have aliases, so `ids[0]` is the id that they stand for.
 _ID_BY_ALIAS = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
 
 
 def resolve_alias(id: str) -> str:
-    """Return the id that an alias stands for, and any other id unchanged."""
+    """Return the id that an alias stands for. An id that is not an alias is returned unchanged."""
     return _ID_BY_ALIAS.get(id, id)
 
 
@@ -48,15 +48,16 @@ def is_known(id: str) -> bool:
 def accepts(id: str, problem: Problem) -> bool:
     """Return whether `--accept ID` overrides a problem.
 
-    If the problem's id has an argument, the argument must match too, because it states what the operator gives up.
+    If the problem's id has an argument, the operator must give the same argument. For example, `package-removal:podman`
+    allows only the removal of podman.
     """
     return problem.may_be_accepted and resolve_alias(id) == resolve_alias(problem.id)
 
 
 def explain(id: str) -> list[Declaration]:
-    """Return all declarations of an id, or raise UsageError if it is unknown.
+    """Return all declarations of an id, or raise UsageError if the id is unknown.
 
-    The id may be written as messages show it, such as `[package-removal:podman]`.
+    The id may be copied from a message, with brackets and an argument: `[package-removal:podman]`.
     """
     id = id.strip("[]").partition(":")[0].lower()
     if is_known(id):

@@ -1,8 +1,8 @@
 """Finds the installed and the available versions of the OS packages that the cluster's services run from.
 
-These are the packages of Java, ZooKeeper and Mesos. `bootstrap` never changes the version of an installed package, but
-an upgrade and a rollback do. They change a package on each host right before the first service that runs from it is
-restarted.
+These are the packages of Java, ZooKeeper and Mesos. `mesosctl bootstrap` never changes the version of an installed
+package. Only an upgrade or a rollback changes versions. On each host, a package is changed right before the restart of
+the first service that uses it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
 
 SOFTWARE = replace(tasks.get_stage("packages"), components=("java", "zookeeper_package", "mesos_package"))
-"""The part of the stage `packages` that installs the programs that services run from."""
+"""The setup stage `packages`, reduced to the installation of Java, ZooKeeper and Mesos."""
 CLUSTER_SOFTWARE = replace(SOFTWARE, components=("zookeeper_package", "mesos_package"))
 """Like `SOFTWARE` but without Java, which counts as a part of the operating system."""
 
@@ -36,7 +36,7 @@ class PackageVersion:
     name: str
     installed: str
     wanted: str
-    """The version to install; "" if the package sources do not have what was asked for."""
+    """The version to install, or "" if the package sources do not have the requested version."""
     offered: tuple[str, ...] = ()
     """All versions that the package sources have, the newest first."""
 
@@ -52,13 +52,13 @@ class PackageVersion:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostPackages:
-    """The packages of a host that services run from."""
+    """The versions of a host's Java, ZooKeeper and Mesos packages."""
 
     versions: tuple[PackageVersion, ...] = ()
     besides: tuple[str, ...] = ()
     """Other packages whose version would change too if the wanted versions were installed."""
     unread: str = ""
-    """The error if a package source could not be read, or ""."""
+    """The error message if a package source could not be read. Otherwise ""."""
 
     @property
     def changes(self) -> list[PackageVersion]:
@@ -70,7 +70,7 @@ Versions = Mapping[str, HostPackages]
 
 
 def split_package_version(word: str, manager: str) -> tuple[str, str]:
-    """Split a package from the inventory into its name and its version, which is "" if it has none.
+    """Split a package from the inventory into its name and its version. The version is "" if none is given.
 
     The syntax depends on the package manager: `mesos=1.11.0-2` for apt, and otherwise `mesos-1.11.0-2.el9`.
     """
@@ -84,7 +84,10 @@ def split_package_version(word: str, manager: str) -> tuple[str, str]:
 def map_packages_to_services(
     cluster: Cluster, host: Host, facts: Facts, *, software: tasks.Stage = SOFTWARE
 ) -> dict[str, tuple[str, ...]]:
-    """Return the services that run from each package of a host, keyed by the package as the inventory writes it."""
+    """Return the services that run from each of a host's packages.
+
+    The keys are the packages as the inventory gives them, so a key may include a version.
+    """
     resources = tasks.resources_of(software, cluster, host, facts)
     services: dict[str, tuple[str, ...]] = {}
     for item in resources:
@@ -98,8 +101,9 @@ def map_packages_to_services(
 def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
     """Return the version to request for each package, by host and package name.
 
-    That is the version in `chosen` for `mesos` or `zookeeper`, or else the one in the inventory, or else "" for the
-    newest. Hosts that are offline or have no package manager are left out.
+    `chosen` has the operator's choices, under the keys `mesos` and `zookeeper`. Without a choice, the version from the
+    inventory is used. If the inventory has no version either, the result is "", which means the newest. Hosts without
+    internet access or without a package manager are left out.
     """
     by_host: dict[str, dict[str, str]] = {}
     for host in run.alive:
@@ -114,9 +118,9 @@ def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, 
 
 
 def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Versions:
-    """Ask each host which versions of some packages it has, and which its package sources offer.
+    """Ask each host for the installed and the available versions of some packages.
 
-    `requested` has the version to look for, by host and package name, with "" for the newest.
+    `requested` has the version to look for, by host and package name. "" means the newest version.
     """
     cluster = run.cluster
 
@@ -135,7 +139,8 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
 def parse_answer(answer: PrintedValues) -> HostPackages:
     """Parse the output of `package_versions.sh`.
 
-    Each `version` line has a package's installed version, the wanted one or `-`, and all offered ones.
+    Each `version` line has a package's name, its installed version, the wanted version or `-`, and all offered
+    versions.
     """
     versions = []
     for name, text in answer.pairs("version"):
@@ -147,9 +152,10 @@ def parse_answer(answer: PrintedValues) -> HostPackages:
 
 
 def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
-    """Return a list with the resource that changes a host's package versions in this stage, or else an empty list.
+    """Return the resource (a desired state) that changes a host's package versions in this stage, as a list.
 
-    A package changes in the stage of the first service that runs from it.
+    The services are restarted in stages, and a package changes in the stage of the first service that runs from it. The
+    list is empty if no package changes in this stage.
     """
     services_by_package = {}
     for package_spec, notified in map_packages_to_services(cluster, host, facts).items():

@@ -97,7 +97,8 @@ def keep_step(versions: Versions) -> Step:
 def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Prometheus' configuration files on a host.
 
-    A rollback restores them too, because the previous version may not know the credentials that the new files use.
+    A rollback restores these files too. The upgrade may put new credentials into them, which the previous version of
+    the services would not accept.
     """
     resources = tasks.resources_of(MONITORING, cluster, host, facts) if host.has(Role.MONITORING) else []
     files = (item for item in resources if isinstance(item, File | FileReverted))
@@ -107,12 +108,14 @@ def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def upgrade_steps(versions: Versions) -> list[Step]:
     """Return the steps of an upgrade: keep the present files, install, configure, and restart each service.
 
-    `versions` has the OS packages to change. Each is installed in the step of its service, not with the other software.
+    `versions` has the OS packages to change. Each package is installed in the step that restarts its service, and not
+    in the earlier step that installs the other software.
     """
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
-        # A resource's `notify` lists the services that depend on it. Packages with such services are installed later.
+        # A resource's `notify` lists the services that depend on it. A package with such services is left to their
+        # steps.
         return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
     def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -138,7 +141,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
 def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
     """Return the steps of a rollback: restore the files and packages, restart the services, and delete the copies.
 
-    `meant_to_run` has the services that must run afterwards, and `versions` the OS packages to return to.
+    `meant_to_run` has the services that must run afterwards. `versions` has the previous versions of the OS packages.
     """
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
@@ -177,7 +180,7 @@ def finalize_steps() -> list[Step]:
 
 
 def lock_out_step() -> Step:
-    """Return the step that creates a file which makes mesosctl 0.3 and earlier refuse the host.
+    """Return the step that creates `FORMAT_FILE`, so that mesosctl 0.3 and earlier refuse to work on the host.
 
     Those releases would otherwise downgrade the host silently.
     """
@@ -198,7 +201,7 @@ def _list_with_long_timeout(stage: Stage, cluster: Cluster, host: Host, facts: F
 def _list_rollback_services(
     stage: Stage, running: Running, cluster: Cluster, host: Host, facts: Facts
 ) -> list[Resource]:
-    """Return the services of a stage for a rollback. Only those in `running` are started and have to become ready."""
+    """Return the services of a stage for a rollback. Only the services in `running` are started and waited for."""
     declared = _list_with_long_timeout(stage, cluster, host, facts)
     return [
         replace(item, start=item.name in running.get(host.name, ())) for item in declared if isinstance(item, Service)
@@ -206,7 +209,7 @@ def _list_rollback_services(
 
 
 def _list_prometheus_service(running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return Prometheus' service for a rollback, in a list, if it is enabled on the host."""
+    """Return a list with Prometheus' service for a rollback, or an empty list if it is not enabled on the host."""
     services = _list_rollback_services(MONITORING, running, cluster, host, facts) if PROMETHEUS in facts.enabled else []
     return [service for service in services if isinstance(service, Service) and service.name == PROMETHEUS]
 
@@ -222,8 +225,9 @@ def find_services_meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozens
 def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
     """Return the hosts to upgrade before all others: a small set that covers all roles.
 
-    Each pick is the host with the most roles that are not covered yet. Ties go to a host that an interrupted upgrade
-    has begun with, and then to the one that leads the fewest services.
+    Hosts are picked one by one, each time the host with the most roles that are not covered yet. Among equal hosts, a
+    host that an interrupted upgrade has already changed is preferred. After that, the host that leads the fewest
+    services is preferred.
     """
     chosen: list[Host] = []
     uncovered_roles = {role for host in hosts for role in host.roles}
@@ -247,7 +251,7 @@ def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
 
     def list_working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
-        # A service works if it is active, and if what it reports about itself (its standing) says so too.
+        # A service works if it is active, and also reports itself as working. That report is called its standing.
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.state.works]
 
@@ -258,8 +262,12 @@ def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
 def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """Return a description of each pending change of the inventory that a rollback could not undo.
 
-    These are ZooKeeper servers that join, leave or move their data, a newer edition (the set of defaults for the
-    inventory's keys), services that are not installed yet, and changes to what an agent offers.
+    These changes are:
+
+    - a ZooKeeper server joins, leaves or moves its data;
+    - the inventory adopts a newer edition, which is a numbered set of defaults for its keys;
+    - a service is not installed yet;
+    - an agent's resources or attributes change.
     """
     reasons = [
         f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.plan_changes(cluster, facts)
@@ -280,8 +288,8 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
         if uninstalled:
             reasons.append(f"{name}: {', '.join(uninstalled)} not installed yet")
 
-        # Added resources count too, because their rollback would be a reduction. A grown disk does not count, because
-        # the size of ZFS and Btrfs varies by itself.
+        # Even added resources count, because a rollback would have to take them away again. A disk that has merely
+        # grown does not count, because the size of a ZFS or Btrfs file system varies by itself.
         agent_differences = agent_changes.compare_agent_flags(cluster, host, host_facts).all
         reasons += [f"{name}: {change}" for change in agent_differences if not change.is_grown_disk]
     return reasons
@@ -302,33 +310,33 @@ _SERVICE_STAGE_NAMES = frozenset(stage.name for stage in SERVICE_STAGES)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Former:
-    """What the hosts have kept of the version that they ran before an upgrade, and whether they can return to it."""
+    """What the hosts have kept of the version from before an upgrade, and whether a rollback is possible."""
 
     releases: Mapping[str, str]
     """The previous release of Mesos on each host that was upgraded, or "" if the host had none."""
     zookeepers: Mapping[str, str]
-    """The version of the previous ZooKeeper tarball, for each host where the upgrade has replaced it."""
+    """The version of the previous ZooKeeper tarball, for each host where the upgrade has replaced the tarball."""
     packages: Versions
-    """OS packages, pinned to their previous versions."""
+    """The OS packages of each host, with their previous versions as the wanted versions."""
     obstacles: Sequence[str]
     """The reasons why a rollback is not possible."""
     complete: Collection[str] = ()
     """The hosts whose upgrade is complete."""
     implicit: Collection[str] = ()
-    """The hosts in `complete` that `bootstrap` has upgraded. Operators are not expected to finalize such an upgrade."""
+    """The hosts in `complete` that were upgraded by `bootstrap`. Operators need not finalize such an upgrade."""
     without_trash: Collection[str] = ()
-    """The agents that keep the data of destroyed volumes in a trash now, and whose previous version cannot."""
+    """The agents that will lose their "trash", where they now keep the data of destroyed volumes for a while."""
     lacks: Collection[str] = ()
-    """The names in `shared/features.txt` that the current version has, and the previous one does not."""
+    """The features that the previous version lacks, by their names in `shared/features.txt`."""
     changed_principals: Collection[str] = ()
     """The principals whose credential at the masters was added, removed or changed since the upgrade."""
 
     def blocks(self, due: Collection[str]) -> bool:
-        """Return whether an earlier upgrade must be finalized before the hosts in `due` can be upgraded again.
+        """Return whether an earlier upgrade must be finalized before these hosts can be upgraded again.
 
-        That is so if the earlier upgrade is complete on one of these hosts, or can no longer be rolled back. A host
-        keeps only one previous version. So a failed canary would return to the version from before the earlier upgrade,
-        and not to the version that the other hosts run.
+        It must be finalized if it is complete on one of these hosts, or can no longer be rolled back. The reason is
+        that a host keeps only one previous version. A failed canary would return to the version from before the earlier
+        upgrade, while the other hosts run the version from after it.
         """
         return bool(self.obstacles) or any(name in due for name in self.complete)
 
@@ -351,8 +359,8 @@ def gather_former_version(run: Run) -> Former:
 
     lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
     if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
-        # This feature means that the ingress and secrets work with Apache Mesos. Without it, they work only with
-        # mesosctl's own Mesos, so this cluster loses both.
+        # The feature `beside_apache` makes the ingress and secrets work with Apache Mesos. Without that feature, they
+        # work only with mesosctl's own Mesos. This cluster runs another Mesos, so it loses both.
         lacks |= {"ingress", "secrets"}
 
     return Former(
@@ -369,7 +377,7 @@ def gather_former_version(run: Run) -> Former:
 
 
 def _loses_trash(cluster: Cluster, name: str, answer: PrintedValues) -> bool:
-    """Return whether a host's agent keeps destroyed volumes now, and could not after a rollback."""
+    """Return whether a host's agent keeps destroyed volumes now, but would delete them at once after a rollback."""
     return bool("trash" in answer.all("lacks") and cluster.volume_retention and cluster.host(name).has(Role.AGENT))
 
 

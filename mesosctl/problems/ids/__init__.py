@@ -16,8 +16,11 @@ class IdKind(Enum):
     """Where users meet an id. The values are the headings in the manual."""
 
     PREFLIGHT = "Preflight checks"
+    """A test that `mesosctl check` makes before hosts are set up."""
     REFUSAL = "Safety checks"
+    """A check that stops an operation before it does harm."""
     MISTAKE = "Probable mistakes"
+    """A probable error in an app's definition."""
     CAUSE = "Causes that doctor names"
     """A cause of trouble that `mesosctl doctor` finds in a running cluster."""
     CONNECTION = "Connection failures"
@@ -26,18 +29,19 @@ class IdKind(Enum):
 
 @frozen()
 class Declaration:
-    """The explanation of one id, or of a few ids that share it."""
+    """The explanation of one id, or a common explanation of a few ids."""
 
     kind: IdKind
     ids: tuple[str, ...]
     meaning: str
     advice: str
     aliases: tuple[str, ...]
-    """Other ids that `--accept` takes for the same problem: a former id, or that of a preflight check which finds it
-    too.
+    """Other ids that `--accept` allows for the same problem.
+
+    An alias is either the problem's former id, or the id of a preflight check that detects the same problem.
     """
     method: str
-    """How a preflight check works."""
+    """For a preflight check, a description of how the check works. Empty for other kinds."""
 
 
 def declare(

@@ -1,17 +1,17 @@
 """Declares the ids of problems with Mesos agents, their disks and their Docker engine.
 
-`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, so its
-`meaning` says what would happen, and its `advice` what to do instead. To "accept" a refusal is to override it with
+`mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm. Its `meaning`
+says what would happen, and its `advice` says what to do instead. To "accept" a refusal is to override it with
 `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running cluster. If several ids share a
-declaration, the alternatives in its text are for the different ids.
+declaration, its text covers all their cases, usually joined by "or".
 
 Other words in the texts:
 
 - inventory: the YAML file that declares the cluster. `mesosctl bootstrap` applies it to the hosts.
-- drain: to move the tasks off an agent, and keep new ones away until it is "undrained".
+- drain: to move the tasks off an agent, and keep new tasks away until the agent is "undrained".
 - `bip`: Docker's setting for the address and the network of its bridge.
 - Clusterd: a fork of Apache Mesos.
-- probe: a test task that `doctor` runs on an agent. Its steps are to launch, to read its log and to reach its port.
+- probe: a test task that `doctor` runs on an agent. `doctor` launches the task, reads its log and connects to its port.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -1,8 +1,10 @@
 """Declares the ids of failures to connect to a host over SSH and to become root there.
 
-They are values of `TransportError.cause`. `mesosctl explain ID` and the manual show these texts. In them, "the login"
-is the SSH login, and "the message" is the error that is printed with the id. If several ids share a declaration, the
-alternatives in its text are for the different ids.
+The ids are the values of `TransportError.cause`. `mesosctl explain ID` and the manual show the texts below. In these
+texts, "the login" is the SSH login, and "the message" is the error that is printed with the id.
+
+Several ids may share a declaration. Its text then lists a case for each id: "is not stored, or differs" explains
+`host-key-unknown` and `host-key-changed`.
 """
 
 from mesosctl.problems.ids import IdKind, declare

@@ -2,16 +2,17 @@
 
 `mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
 "accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
-cluster. If several ids share a declaration, the alternatives in its text are for the different ids.
+cluster. If several ids share a declaration, its text covers all their cases, in the same order.
 
 Other words in the texts:
 
 - this machine, a control machine: where an operator runs mesosctl. `state import` copies a cluster's secrets to it.
-- inventory: the YAML file that declares the cluster. A host's "entry" is how that file lists it.
+- inventory: the YAML file that declares the cluster. A host's "entry" is its name or address in that file.
 - server: a host that runs ZooKeeper, a master or Marathon.
-- secured: a cluster with TLS and passwords, which `mesosctl secure` sets up. A "rotation" replaces them.
+- secured: a cluster with TLS and passwords, which `mesosctl secure` sets up.
+- rotation: the replacement of a secured cluster's certificates and passwords.
 - authority: the cluster's certificate authority.
-- block of a lost host: the blackhole routes that cut off a host which was replaced while it was down.
+- block of a lost host: the blackhole routes that cut off a host after it was replaced while it was down.
 - playbook, the roles: mesosctl's Ansible collection.
 """
 

@@ -1,7 +1,8 @@
 """Declares the ids of the failures that can occur on one host while a command works on it.
 
 After such a failure, the host takes no further part in that run of the command. `mesosctl explain ID` and the manual
-show these texts. If several ids share a declaration, the alternatives in its text are for the different ids.
+show these texts. Several ids may share a declaration. Its text then lists a case for each id: "is full, or mounted
+read-only" explains `no-space` and `read-only`.
 
 Other words in the texts:
 
