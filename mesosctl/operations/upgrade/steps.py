@@ -331,14 +331,14 @@ class Former:
     changed_principals: Collection[str] = ()
     """The principals whose credential at the masters was added, removed or changed since the upgrade."""
 
-    def blocks(self, due: Collection[str]) -> bool:
+    def blocks(self, hosts_to_upgrade: Collection[str]) -> bool:
         """Return whether an earlier upgrade must be finalized before these hosts can be upgraded again.
 
         It must be finalized if it is complete on one of these hosts, or can no longer be rolled back. The reason is
         that a host keeps only one previous version. A failed canary would return to the version from before the earlier
         upgrade, while the other hosts run the version from after it.
         """
-        return bool(self.obstacles) or any(name in due for name in self.complete)
+        return bool(self.obstacles) or any(name in hosts_to_upgrade for name in self.complete)
 
 
 def gather_former_version(run: Run) -> Former:
@@ -400,10 +400,10 @@ def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 
 
-def refuse_unfinalized(former: Former, due: Collection[str]) -> None:
+def refuse_unfinalized(former: Former, hosts_to_upgrade: Collection[str]) -> None:
     """Raise RefusedError if an earlier `upgrade` is neither finalized nor rolled back."""
     upgraded_explicitly = set(former.releases) - set(former.implicit)
-    if former.blocks(due) and upgraded_explicitly:
+    if former.blocks(hosts_to_upgrade) and upgraded_explicitly:
         raise RefusedError(
             "the last upgrade is not finalized, so this one could not be undone; nothing was changed",
             fix="keep the last one: mesosctl upgrade --finalize"
