@@ -278,7 +278,7 @@ def remove_keys(cluster: Cluster) -> None:
 
 
 def _find_colleague_keys(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
-    """Return the operators' keys that all servers (the hosts with ZooKeeper, a master or Marathon) accept.
+    """Return the operators' keys that all servers (the hosts with ZooKeeper or a master) accept.
 
     A key that only some servers have is left out. It may have been removed from the others while these servers were
     down.
