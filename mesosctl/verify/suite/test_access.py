@@ -1,10 +1,11 @@
-"""Checks of `mesosctl verify` for SSH access, the open-files limit of logins, and name resolution between hosts.
+"""The checks that `mesosctl verify` runs for SSH access, the open-files limit of logins, and host names.
 
-They cover the chapter "SSH" of docs/install-guide.md. The *operator's key* belongs to the person who runs mesosctl. The
-*nodes' key* is the one with which Mesos' start scripts log in from a master to the other hosts as root.
+The *operator's key* belongs to the person who runs mesosctl. The *nodes' key* lets Mesos' start scripts log in from a
+master to the other hosts as root.
 
-`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
-tested host (testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), `node`
+is the same host in the inventory, and `on(node)` connects to another host.
 """
 
 from __future__ import annotations
@@ -41,14 +42,18 @@ log_in() {{
 	printf '%s %s %s\n' "$1" $key "$last"
 }}
 """
-"""A shell function `log_in NAME ADDRESS` that logs in to a host in the same way as the start scripts.
+"""Defines the shell function `log_in NAME ADDRESS`, which logs in to a host in the same way as the start scripts.
 
-It prints only after a failure: the name, what happened to the key, and ssh's last message. The key was `accepted`
-although the login failed, or `refused`, or it is `broken`: the forced command of `hardening.restrict_node_key` rejected
-even this harmless command.
+The function prints nothing on success. After a failure it prints the name, the key's result, and ssh's last message.
+The key's result is one of:
 
-It offers the key exchange algorithms that the host is configured with, but puts a cheap one first. OpenSSH prefers
-sntrup761, which costs several times as much as the rest of a login, and this session carries nothing secret.
+- `refused`: sshd did not accept the key.
+- `accepted`: sshd accepted the key, but the login failed anyway.
+- `broken`: the key is restricted to certain commands (`hardening.restrict_node_key`), and that restriction wrongly
+  rejected the test command `true`.
+
+The function moves the cheap key exchange curve25519 to the front of the configured list. OpenSSH prefers sntrup761,
+which costs several times as much as the rest of a login, and this session carries nothing secret.
 """
 
 
@@ -59,8 +64,8 @@ def strip_key_comment(line: str) -> str:
 
 def list_authorized_keys_files(host: Host, user: str) -> list[str]:
     """Return the paths from which sshd reads a user's public keys (AuthorizedKeysFile in sshd_config(5))."""
-    # The setting can depend on the user and the connection, so `sshd -T` is given both. It prints nothing while the
-    # directory of the sshd service is missing, and then the default path is assumed.
+    # The setting can depend on the user and the connection, so `sshd -T` is given both. That command prints nothing if
+    # sshd's runtime directory is missing. The default path is assumed in that case.
     configured = host.run(
         "set -- ${SSH_CONNECTION:-127.0.0.1 0 127.0.0.1 22}; PATH=$PATH:/usr/sbin sshd -T "
         "-C user=%s,host=$1,addr=$1,laddr=$3,lport=$4 | sed -n 's/^authorizedkeysfile //p'",
@@ -95,7 +100,8 @@ def read_authorized_keys(host: Host, user: str) -> str:
 @check(when=lambda cluster: bool(cluster.keys.operator_public))
 def test_operator_key(host: Host, node: Node, cluster: Cluster) -> None:
     """The operator's key is accepted, and only root and the user can change the accepted keys"""
-    user = host.check_output('echo "${SUDO_USER:-}"') or node.ssh.user  # ~/.ssh/config may name another one
+    # Prefer the user who has really logged in, because ~/.ssh/config may override the inventory's user.
+    user = host.check_output('echo "${SUDO_USER:-}"') or node.ssh.user
     assert strip_key_comment(cluster.keys.operator_public) in read_authorized_keys(host, user), (
         f"the operator's key is not among {user}'s"
     )
@@ -116,7 +122,8 @@ def test_masters_reach_all(host: Host, node: Node, cluster: Cluster, on: Callabl
     lines = host.run(f"{LOG_IN}{logins}wait").stdout.splitlines()
     failures = {name: (key_result, message) for name, key_result, message in (line.split(" ", 2) for line in lines)}
 
-    # If a host's own configuration denies root a session, the check is only skipped. Any other failed login fails it.
+    # If a host's own configuration denies root a session, the check is only skipped. Any other failed login makes the
+    # check fail.
     faults: list[str] = []
     denied_by_reason: dict[str, list[str]] = {}
     for other in cluster.hosts:
@@ -142,7 +149,7 @@ def _find_root_login_obstacle(cluster: Cluster, master: Node, node: Node, on: Ca
     Returns "" if there is no such setting, or if the node cannot be reached.
     """
     try:
-        # QUESTION is a script that prints sshd's settings for a login of root from the address `$master`.
+        # This script prints sshd's settings for a login of root from the address `$master`.
         answer = on(node).run(f"master={shlex.quote(master.ip)}\n{root_login.SSHD_SETTINGS_COMMAND}")
     except TransportError:
         return ""
@@ -185,7 +192,8 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 @check(when=lambda cluster: cluster.hosts_file)
 def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
-    # Leave out hosts whose name is an address that only mesosctl's machine can reach. No host uses such a name.
+    # A host may be named after an address outside the cluster's network, such as a public IP address that only mesosctl
+    # uses for SSH. The other hosts never use such a name, so it need not resolve.
     named_hosts = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
     for other, resolved in resolve_node_names(host, named_hosts):
         # Debian gives a host's own name a loopback address.

@@ -1,7 +1,7 @@
-"""Checks of `mesosctl verify` for the Docker engine on every agent, and for the repository that it came from.
+"""The checks that `mesosctl verify` runs for the Docker engine on every agent, and for its package repository.
 
-They cover the chapter on Docker's repository in docs/install-guide.md. `@check` selects the hosts of a test, and the
-test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -53,11 +53,13 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
     manifest = host.file(f"{STATE_DIR}/manifest")
     if manifest.exists and "package docker-ce" not in manifest.content_string.splitlines():
         pytest.skip("mesosctl did not install the engine from there")
+    # A bundle is an archive of packages for hosts without internet access. Such hosts use no repository.
     if host.file(f"{STATE_DIR}/offline").exists:
         pytest.skip("the host is installed from a bundle")
 
     if not host.file("/etc/debian_version").exists:
         assert_dnf_repository_verified(host, address)
+    # On Debian and Ubuntu, the source "auto" means the OS's own packages.
     elif cluster.docker.source == "auto":
         pytest.skip("the engine is the distribution's own")
     else:

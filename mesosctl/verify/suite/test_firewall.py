@@ -1,7 +1,8 @@
-"""Checks of `mesosctl verify` for the firewall of each host. They run only if mesosctl manages the firewall.
+"""The checks that `mesosctl verify` runs for each host's firewall, if mesosctl manages the firewall.
 
-`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
-tested host (testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), `node`
+is the same host in the inventory, and `on(node)` connects to another host.
 """
 
 from __future__ import annotations
@@ -43,8 +44,8 @@ def test_firewalls_let_the_host_in(host: Host, node: Node, cluster: Cluster, on:
                 continue
 
             attempt = host.run("LC_ALL=C timeout 5 bash -c %s", f"exec 3<>/dev/tcp/{server.address}/{port}")
-            # "Connection refused" shows that the firewall let the attempt through. It is not an error, because only
-            # ZooKeeper's leader listens on the peer port.
+            # "Connection refused" shows that the firewall let the attempt through. A closed port is not an error here,
+            # because some ports are normally closed: only ZooKeeper's leader listens on the peer port.
             if attempt.rc == 0 or "refused" in attempt.stderr:
                 continue
 

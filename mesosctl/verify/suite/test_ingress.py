@@ -1,8 +1,9 @@
-"""Checks of `mesosctl verify` for the ingress, the HAProxy that routes requests to apps by host name.
+"""The checks that `mesosctl verify` runs for the ingress, the HAProxy that routes requests to apps by host name.
 
-They check that HAProxy answers, that its routes follow Marathon, and that each route leads to a task. `@check` selects
-the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the tested host
-(testinfra).
+They check that HAProxy answers, that its routes match Marathon's current apps, and that each route leads to a task.
+
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -50,6 +51,7 @@ def test_ingress_answers(host: Host, cluster: Cluster) -> None:
 def test_ingress_follows_marathon(host: Host) -> None:
     """The ingress has Marathon's current routes"""
     assert_running(host, "mesos-ingress")
+    # `trouble` says why the service cannot keep the routes up to date. It is empty if all is well.
     trouble = json.loads(host.file("/run/mesos-ingress/status.json").content_string)["trouble"]
     assert not trouble, trouble
 
@@ -58,7 +60,8 @@ def test_ingress_follows_marathon(host: Host) -> None:
 def test_urls_lead_to_their_tasks(host: Host) -> None:
     """Each host name has its certificate, and leads to a task of its app"""
     assert_running(host, "mesos-ingress")
-    # The probe makes the ingress request each host name that it serves. Its results need no name for this host.
+    # The probe is a shell program that sends the ingress a request for each host name that it serves. `host` would only
+    # label the results, so it is left empty.
     output = host.run("sh -c %s", probe_clients.build_urls_program()).stdout
     probes = probe_clients.read_urls(host="", printed=output)
     failures = [probe.failure for probe in probes if probe.failure]

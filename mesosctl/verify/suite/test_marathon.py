@@ -1,8 +1,11 @@
-"""Checks of `mesosctl verify` for Marathon: it starts at boot, has one leader, and is registered with the master.
+"""The checks that `mesosctl verify` runs for Marathon: it starts at boot, has one leader, and registers with Mesos.
 
-They cover the chapter "Marathon" of docs/install-guide.md. `@check` selects the hosts of a test (`once=True`: one run
-for the whole cluster), and the test's docstring is its title in the report. `host` runs commands on the tested host
-(testinfra), `node` is the same host in the inventory, and `ask` sends an HTTP GET to a service.
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+
+The fixture `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory. `ask`
+sends an HTTP GET to the service with a given role on one host. `ask_all` asks all hosts with that role, and returns the
+responses by host name.
 """
 
 from __future__ import annotations

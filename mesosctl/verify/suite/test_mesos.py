@@ -1,9 +1,12 @@
-"""Checks of `mesosctl verify` for the Mesos masters and agents: their configuration, programs and services.
+"""The checks that `mesosctl verify` runs for the Mesos masters and agents: their settings, programs and services.
 
-They cover the chapter "Add & Configure Mesos" of the install guide (docs/install-guide.md, "the guide" below). `@check`
-selects the hosts of a test (`once=True`: one run for the whole cluster), and the test's docstring is its title in the
-report. `host` runs commands on the tested host (testinfra), `node` is the same host in the inventory, and `ask` sends
-an HTTP GET to a service.
+"The guide" below is docs/install-guide.md, which describes the manual installation that mesosctl automates.
+
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+
+The fixture `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory. `ask`
+sends an HTTP GET to the service with a given role on one host.
 """
 
 from __future__ import annotations
@@ -37,7 +40,7 @@ FLAG_PREFIX = "MESOS_"
 
 
 def get_config_dir(cluster: Cluster) -> str:
-    """Return the folder of Mesos' environment files. It is below the install prefix, except for OS packages in /usr."""
+    """Return the folder of Mesos' environment files: PREFIX/etc/mesos, or /etc/mesos if the prefix is /usr."""
     return "/etc/mesos" if cluster.mesos.prefix == "/usr" else f"{cluster.mesos.prefix}/etc/mesos"
 
 
@@ -58,7 +61,7 @@ def parse_zk_url(url: str) -> tuple[list[str], str]:
 
 
 def read_address_flag(host: Host, value: str) -> str:
-    """Return the address in the value of the flag `zk` or `master`.
+    """Return the address that the flag `zk` or `master` specifies, given the flag's value.
 
     A ZooKeeper URL with a password is kept in a file. The value is then `file://PATH`, and that file is read.
     """
@@ -101,7 +104,8 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
         "containerizers": ",".join(agent.containerizers),
         **agent.flags,
     }
-    # The agent may have more variables for executors than are declared, because Apache Mesos needs them for TLS.
+    # Do not compare this flag. mesosctl may add variables to the declared ones, because Apache Mesos' executors need
+    # them for TLS.
     expected.pop("executor_environment_variables", None)
 
     wrong = {name: actual.get(name, "") for name, value in expected.items() if actual.get(name, "") != value}
@@ -222,7 +226,9 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
 
 
 def require_active_agent(node: Node, cluster: Cluster, ask: Ask) -> Any:
-    """Return the leading master's JSON entry for the agent on `node`. Fails unless it is registered and active."""
+    """Return the leading master's JSON entry for the agent on `node`. Fails unless the agent is registered and
+    active.
+    """
     agents = ask_leading_master(ask, cluster, "/slaves").json["slaves"]
     known = [agent for agent in agents if is_agent_of(node, agent, cluster)]
     assert known, "the leading master does not know it"
@@ -234,8 +240,8 @@ def require_active_agent(node: Node, cluster: Cluster, ask: Ask) -> Any:
 def is_agent_of(node: Node, agent: Any, cluster: Cluster) -> bool:
     """Whether an entry of the master's `/slaves` is the agent on `node`.
 
-    If the inventory gives a name instead of an IP address, the agent chooses its address itself. The host names are
-    compared in that case.
+    If the inventory gives a host name instead of an IP address, we cannot know which IP address the agent has chosen.
+    The host names are compared in that case.
     """
     if is_address(node.address):
         # `pid` is `slave(1)@IP:PORT`.

@@ -1,8 +1,11 @@
-"""Checks of `mesosctl verify` for monitoring: Prometheus, the node exporter and Alertmanager.
+"""The checks that `mesosctl verify` runs for monitoring: Prometheus, the node exporter and Alertmanager.
 
-They check that Prometheus scrapes every host and service, has working alert rules and reaches Alertmanager, and that
-these programs require a password. `@check` selects the hosts of a test, and the test's docstring is its title in the
-report. `host` runs commands on the tested host (testinfra), and `node` is the same host in the inventory.
+Prometheus must scrape every host and service, have working alert rules, and reach Alertmanager. These programs must
+also require a password.
+
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), and
+`node` is the same host in the inventory.
 """
 
 from __future__ import annotations
@@ -32,7 +35,7 @@ def has_monitoring(cluster: Cluster) -> bool:
 def fetch_local(host: Host, cluster: Cluster, port: int, path: str, *, anonymous: bool = False) -> HttpAnswer:
     """Send an HTTP GET from the host to one of its own ports, and return the response.
 
-    The request has the credentials of the metrics user, if the cluster has any and `anonymous` is false.
+    Unless `anonymous` is set, the request logs in as the user who may read metrics, if the cluster has such a user.
     """
     password = access.metrics_password(cluster)
     login = Login(METRICS, password) if password and not anonymous else None

@@ -1,8 +1,10 @@
-"""Checks of `mesosctl verify` for service discovery, which the service `mesos-names` provides.
+"""The checks that `mesosctl verify` runs for service discovery, which the service `mesos-names` provides.
 
-That service gives tasks DNS names and virtual IP addresses (VIPs) for Marathon's apps. The checks make sure that a
-task's resolv.conf leads to the service's resolver, and that the DNS records follow Marathon. `@check` selects the hosts
-of a test, and the test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+That service gives Marathon's apps DNS names and virtual IP addresses (VIPs), for use by other tasks. A task's
+resolv.conf must lead to the service's resolver, and the DNS records must match Marathon's current apps.
+
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -27,8 +29,8 @@ _RESOLVE_AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.co
 def _read_reported_problems(host: Host) -> str:
     """Return the problems in the status file of `mesos-names` as one message, or "" if there are none.
 
-    A problem that may only mean that Marathon is unreachable gets five seconds to disappear, because the service needs
-    a moment to find Marathon again after Marathon has restarted.
+    After Marathon has restarted, the service needs a moment to find it again. So if the first problem could be caused
+    by an unreachable Marathon, the file is read again for up to five seconds.
     """
     for _ in range(10):
         problems = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
@@ -65,7 +67,8 @@ def test_names_follow_marathon(host: Host) -> None:
 def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
     """Command tasks, and the containers that are running, resolve a name and connect to a VIP"""
     assert_running(host, "mesos-names")
-    # The probe is a shell program that prints a result for each kind of client. They need no name for this host.
+    # The probe is a shell program that prints one result for each kind of client, such as a command task or a
+    # container. `host` would only label the results, so it is left empty.
     output = host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout
     probes = probe_clients.read_names(host="", printed=output)
     assert probes, "the probe has ended without a result"

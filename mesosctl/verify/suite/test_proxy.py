@@ -1,11 +1,12 @@
-"""Checks of `mesosctl verify` for the outbound HTTP proxy that the inventory declares.
+"""The checks that `mesosctl verify` runs for the outbound HTTP proxy that the inventory declares.
 
 Each tool (login shells, wget, Docker, Maven, git, the package manager …) must use the proxy to reach the outside, and
-must connect to the cluster's own hosts directly. The checks cover the chapters on proxies in docs/install-guide.md. The
-inventory calls login shells the tool "profile".
+must connect to the cluster's own hosts directly. The tool name "profile" stands for login shells, which read
+/etc/profile.
 
-`@check` selects the hosts of a test, and the test's docstring is its title in the report. `host` runs commands on the
-tested host (testinfra), and `node` is the same host in the inventory.
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. The fixture `host` runs commands on the tested host (testinfra), and
+`node` is the same host in the inventory.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ ROOT_ONLY_FILES = (
     "/etc/sysconfig/docker",
     "/etc/default/docker",
 )
-"""Files with proxy settings that only root's programs read, so that no other user needs access to them."""
+"""Files with proxy settings that only root's programs read. No other user needs access to these files."""
 
 
 URL_CREDENTIALS = re.compile(r"//[^/@]*@")
@@ -53,7 +54,7 @@ def configures_tool(name: str) -> When:
 
 
 def reveal_password(password: Secret) -> str:
-    """Return the proxy's password. Skips the check if this machine does not have it."""
+    """Return the proxy's password. Skips the check if the machine that runs mesosctl does not have the password."""
     if password.value is None:
         pytest.skip(f"the proxy's password ({password.reference}) is not available")
     return password.value
@@ -83,7 +84,9 @@ def list_direct_hosts(cluster: Cluster) -> set[str]:
 def assert_proxy_urls(
     actual_urls: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")
 ) -> None:
-    """Fail if `actual_urls` has another proxy than the declared one for one of `schemes`. Never prints a password."""
+    """Fail unless `actual_urls` has the declared proxy for each of the `schemes`. The messages never show a
+    password.
+    """
     for scheme, expected_url in get_expected_urls(cluster).items():
         if scheme in schemes:
             actual_url = actual_urls.get(scheme, "").rstrip("/")
@@ -117,7 +120,8 @@ def parse_variables(text: str) -> dict[str, str]:
 def run_query_program(host: Host, program: str) -> PrintedValues:
     """Run a shell program that reports values with `tell KEY VALUE`, and return those values by key.
 
-    `TELL` defines that shell function. It begins each line with the prefix `$n`, for which a plain "-" is enough here.
+    `TELL` defines the shell function `tell`, which prints the line `$n KEY VALUE`. The prefix `$n` tells apart the
+    output of several programs. Only one program runs here, so the prefix is simply "-".
     """
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
@@ -128,8 +132,8 @@ def run_query_program(host: Host, program: str) -> PrintedValues:
 def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
     """Fail if another file on the host overrides mesosctl's proxy settings for the tool `name`.
 
-    The message gives that file's path. The user needs it, because mesosctl's own files are correct, and so `mesosctl
-    plan` would find nothing to change.
+    The message gives that file's path. The user could not easily find the cause otherwise, because mesosctl's own files
+    are correct and `mesosctl plan` shows nothing to change.
     """
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
     overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
@@ -173,8 +177,8 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
         raise AssertionError("; ".join(deviations))
 
 
-# Prints each address in ADDRESSES with the host that wget first tries to reach for it. wget and wget2 log that in
-# different words. wget runs in an empty network namespace, so it never really connects.
+# For each URL in ADDRESSES, this script prints the URL and the first host that wget tries to reach. The sed pattern
+# covers the log messages of both wget and wget2. wget runs in an empty network namespace, so it never really connects.
 WGET_TARGETS_SCRIPT = r"""
 data=$(mktemp -d)
 wget() {
@@ -188,9 +192,9 @@ rm -r "$data"
 
 
 def find_wget_targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
-    """Return, for each URL, the host that wget connects to in a login shell: a name or address, perhaps with a port.
+    """Return, for each URL, the host that wget would connect to from a login shell, perhaps with a port.
 
-    The result is empty if the host has no wget, or cannot run it without a network.
+    The result is empty if the tested host has no wget, or cannot create an empty network namespace for wget.
     """
     if host.run("command -v wget && unshare -n true").rc != 0:
         return {}

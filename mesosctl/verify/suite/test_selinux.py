@@ -1,7 +1,10 @@
-"""Checks of `mesosctl verify` that SELinux is in the declared mode, now and after a reboot.
+"""The checks that `mesosctl verify` runs for SELinux: it must be in the declared mode, now and after a reboot.
 
-They cover the chapter "Selinux" of docs/install-guide.md. `@check` selects the clusters that a test applies to, and the
-test's docstring is its title in the report. `host` runs commands on the tested host (testinfra).
+If the inventory sets no mode, a default mode counts as declared, and `cluster.origins.omits_selinux` is true. The mode
+UNMANAGED is different: it tells mesosctl to leave SELinux alone, so nothing is checked.
+
+Each test is one check, and its docstring is its title in the report. The `when` of `@check` selects the clusters that a
+test applies to. The fixture `host` runs commands on the tested host (testinfra).
 """
 
 from __future__ import annotations
@@ -22,10 +25,10 @@ def is_selinux_managed(cluster: Cluster) -> bool:
 
 
 def read_mode_or_skip(host: Host, cluster: Cluster) -> str:
-    """Return the SELinux mode of the running kernel.
+    """Return the SELinux mode of the running kernel, or skip the check if mesosctl would not change this host's mode.
 
-    Skips the check on a host whose mode mesosctl does not change: one without SELinux, or one where it is disabled and
-    the inventory sets no mode (`omits_selinux`).
+    mesosctl does not change a host without SELinux. It also leaves SELinux disabled unless the inventory explicitly
+    sets a mode.
     """
     if not host.file(CONFIG).exists:
         pytest.skip("the host has no SELinux")

@@ -1,8 +1,10 @@
-"""Checks of `mesosctl verify` for ZooKeeper: each server's configuration and service, and the ensemble's quorum.
+"""The checks that `mesosctl verify` runs for ZooKeeper: each server's configuration and service, and the quorum.
 
-They cover the chapter "Zookeeper" of docs/install-guide.md. `@check` selects the hosts of a test (`once=True`: one run
-for the whole cluster), and the test's docstring is its title in the report. `host` runs commands on the tested host
-(testinfra), `node` is the same host in the inventory, and `on(node)` connects to another host.
+Each test is one check, and its docstring is its title in the report. `@check` selects the hosts that a test runs on, by
+role. Its `when` is a condition on the cluster. With `once=True`, a test runs only once for the whole cluster.
+
+The fixture `host` runs commands on the tested host (testinfra), `node` is the same host in the inventory, and
+`on(node)` connects to another host.
 """
 
 from __future__ import annotations
@@ -56,7 +58,7 @@ def query_server_mode(host: Host, cluster: Cluster) -> str:
 def query_all_modes(on: ConnectToNode, cluster: Cluster) -> dict[str, str]:
     """Return the mode of each ZooKeeper server by host name.
 
-    It is "" for a server that is unreachable or not serving.
+    The mode is "" for a server that is unreachable or not serving.
     """
     by_host = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
@@ -78,8 +80,8 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
         return
-    # An inventory that lists hosts by role (`has_lists`) declares no server ids. Only the hosts store them, so compare
-    # only the addresses.
+    # An inventory that lists its hosts by role (`has_lists`) declares no server ids, so we do not know which ids to
+    # expect. Compare only the addresses and ports.
     if cluster.origins.has_lists:
         assert sorted(listed.values()) == sorted(expected.values()), f"it lists {listed}"
     else:
@@ -120,7 +122,8 @@ def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
         assert myid == str(node.zookeeper_id), f"it is {myid}"
         return
 
-    # An inventory that lists hosts by role declares no ids. The id must then be the one that zoo.cfg gives this host.
+    # An inventory that lists its hosts by role (`has_lists`) declares no ids. `myid` must then match the id that
+    # zoo.cfg gives this host.
     assert myid.isdecimal(), f"it is {myid}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
         listed = read_zoo_cfg(host).get(f"server.{myid}", "").partition(";")[0]
