@@ -31,9 +31,10 @@ class ContainerSummary(msgspec.Struct, frozen=True, rename="pascal"):
 
     @property
     def name(self) -> str:
-        """The container's name or, if it has none, its id, which the engine accepts as well.
+        """The container's name, or its id if it has no name. The engine accepts either in requests.
 
-        The engine also lists names with a second slash. They belong to links from other containers, and are skipped.
+        The engine also lists aliases such as `/web/db`, which other containers have created with `--link`. They are
+        skipped.
         """
         own_names = (name.removeprefix("/") for name in self.names if "/" not in name.removeprefix("/"))
         return next(filter(None, own_names), self.id)

@@ -1,9 +1,11 @@
 """Runs the Docker container of one task: creates and starts it, copies its output, stops it, and reports its exit.
 
-This code runs in the task's executor, not in the agent, so that the task survives a restart of the agent. With Docker's
-live-restore, the container also survives while the Docker engine is down or not responding. Such an engine is called
-"away" here (`EngineAway`). A stop then waits a while for the engine. If the engine does not come back, the stop signals
-and watches the container's first process directly on the host.
+This code runs in the task's executor, not in the agent, so that the task survives a restart of the agent.
+
+With Docker's option live-restore, the container also survives while the Docker engine is down or not responding. Such
+an engine is called "away" here (`EngineAway`). If the task must be stopped during that time, the executor waits a while
+for the engine. If the engine does not come back, the executor bypasses it: it signals the container's first process
+directly on the host, and watches for that process to exit.
 """
 
 from __future__ import annotations
@@ -32,21 +34,21 @@ Json = dict[str, Any]
 _RETRY_SECONDS = 1.0
 _POLL_SECONDS = 0.1
 _ANSWER_SECONDS = 10.0
-"""An engine that takes longer to pass on a signal, or to describe a container, counts as away."""
+"""If the engine takes longer than this to pass on a signal or to describe a container, it counts as away."""
 _SHORT_ANSWER_SECONDS = 1.0
 """The shorter timeout that replaces `_ANSWER_SECONDS` once the engine has failed to answer."""
 _ENGINE_WAIT_SECONDS = 30.0
-"""How long a stop waits for the engine to come back. Without the engine, the last output and exit status are lost."""
+"""How long `stop` waits for the engine to come back. Bypassing the engine loses the last output and the exit status."""
 _LAST_OUTPUT_SECONDS = 1.0
 _SIGKILL_EXIT_CODE = 137
 """The exit code of a container that got SIGKILL."""
 _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
-"""How often, and how many seconds apart, the engine is asked whether a container was killed for lack of memory."""
+"""How many times, and how many seconds apart, the engine is asked whether a container ran out of memory."""
 _Protocol = NetworkInfo.Protocol
 
 
 class Started(msgspec.Struct, frozen=True):
-    """A running container, as the engine reports it."""
+    """What the executor reports about a container that has started: its addresses and Docker's details."""
 
     container_status: ContainerStatus
     data: bytes
@@ -55,7 +57,7 @@ class Started(msgspec.Struct, frozen=True):
 
 
 class Ended(msgspec.Struct, frozen=True):
-    """How a container ended. `status` is encoded as by waitpid(2), in which an exit code is `code << 8`."""
+    """How a container ended. `status` is encoded as by waitpid(2), so the exit code N appears as `N << 8`."""
 
     status: int
     message: str
@@ -68,7 +70,10 @@ _UNKNOWN_EXIT = Ended(
 
 
 class DockerContainer:
-    """The container of one task. `run` drives it, while `stop`, `kill` and `execute` may be called concurrently."""
+    """The container of one task.
+
+    `run` lasts for the container's whole life. Meanwhile `stop`, `kill` and `execute` may be called concurrently.
+    """
 
     def __init__(self, engine: Engine, place: ContainerPlace) -> None:
         """`place` has the settings that the agent chose for the container, such as its name and CPUs."""
@@ -77,20 +82,23 @@ class DockerContainer:
         self._stop_signal = "SIGTERM"
         self._has_init = False
         self._first_process: FirstProcess | None = None
+
         self._stop_requested = asyncio.Event()
         self._is_engine_bypassed = False
-        """Whether the engine has failed to answer during the stop, so that signals are sent from the host."""
+        """Whether the engine has failed to answer while the container was being stopped. Signals are then sent from the
+        host.
+        """
         self._killed = False
         self._programs_stopped = False
-        """Whether the programs under the container's shell exited in time, so that only the frozen shell was killed."""
+        """Whether `stop` froze the container's shell, and the shell's programs then exited before `kill` was called."""
         self.address: str | None = None
         """The container's own IP address. None if it uses the host's network."""
 
     async def run(self, request: Json, started: Callable[[Started], None], secrets: Collection[str] = ()) -> Ended:
         """Create and start the container, copy its output until it exits, and return how it ended.
 
-        `request` is the body of Docker's create call. `started` is called once the container runs. `secrets` are the
-        names of environment variables to leave out of that report. Raises EngineError.
+        `request` is the body of Docker's create call. Once the container runs, `started` is called with a
+        `StartReport`. `secrets` are the names of environment variables to leave out of that report. Raises EngineError.
         """
         name = self._settings.name
         tty = bool(request.get("Tty"))
@@ -108,7 +116,7 @@ class DockerContainer:
             self._has_init = bool(details["HostConfig"].get("Init"))
             self._first_process = FirstProcess(details["State"]["Pid"], details["Id"])
 
-            # Keep the secrets out of the report, which contains the whole inspection.
+            # The report contains all of `details`, so remove the secret variables first.
             variables = details["Config"].get("Env") or ()
             details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
             report = _describe_start(details)
@@ -118,7 +126,8 @@ class DockerContainer:
 
             # On cgroup v2, the engine may have converted the container's CPU shares to the wrong weight.
             if self._settings.has_cpu_weight:
-                with suppress(EngineError, OSError):  # it may have ended already
+                # Errors are ignored, because the container may have ended already.
+                with suppress(EngineError, OSError):
                     await correct_weight(self._engine, details, self._settings.weighed_cpus)
             exit_code = await self._wait_for_exit(output_task, tty=tty)
         finally:
@@ -128,15 +137,16 @@ class DockerContainer:
     async def stop(self, delivered: Callable[[], None]) -> None:
         """Ask the running container to stop, with SIGTERM or the stop signal of its image.
 
-        `delivered` is called once the container has been signalled, which takes a while if the engine is away.
+        The callback `delivered` is called once the signal has been sent. That takes a while if the engine is away.
         """
         assert self._first_process is not None
         self._stop_requested.set()
         process, number = self._first_process, parse_signal(self._stop_signal)
         self._is_engine_bypassed = not await self._wait_for_engine()
 
-        # A shell that runs the task's command would not pass the signal on. So such a shell is frozen, its programs are
-        # signalled directly, and it is killed when they have exited.
+        # If the container's command is a shell, the shell would not pass the signal on to its programs. So
+        # `freeze_shell` suspends such a shell, and the programs are signalled directly. When they have exited, the
+        # shell is killed.
         if freeze_shell(process.pid, process.container_id, number, has_init=self._has_init):
             delivered()
             await stop_programs(process.pid, number)
@@ -189,10 +199,10 @@ class DockerContainer:
                 self._is_engine_bypassed = True
 
     async def execute(self, command: CommandInfo, running: asyncio.Event) -> int:
-        """Run a command inside the container, as for a health check, and return its exit code.
+        """Run a command inside the container, for example a health check, and return its exit code.
 
-        `running` is set while the command runs. Raises EngineAway if the engine is away and the container may be fine,
-        and OSError if the command cannot run for another reason.
+        The event `running` is set while the command runs. Raises EngineAway if the engine is away but the container may
+        still be running. Raises OSError if the command cannot run for another reason.
         """
         if command.value is None:
             raise ValueError("The command has no value")
@@ -209,10 +219,11 @@ class DockerContainer:
             raise OSError(str(error)) from None
 
     async def _block_if_exited(self) -> None:
-        """Block forever if the container has exited, so that no check result is reported ahead of its exit.
+        """Block forever if the container has exited.
 
-        If the container has exited while the engine is away, nobody will report the exit. OSError is raised then, so
-        that the health check fails.
+        The task should end with the container's exit status, and not with a failed health check that is reported just
+        before. But if the engine is away, nobody will report the exit. In that case this method raises OSError instead,
+        so that the health check fails.
         """
         try:
             details = await self._engine.inspect(self._settings.name)
@@ -227,7 +238,8 @@ class DockerContainer:
         return self._first_process is not None and self._first_process.has_ended
 
     async def _determine_outcome(self, code: int | None) -> Ended:
-        """Return how the container ended. `code` is its exit code, or None if the engine could not report one."""
+        """Return how the container ended. `code` is its exit code, or None if the engine could not report it."""
+        # Only the frozen shell was killed, after its programs had stopped gracefully. That counts as a clean exit.
         if self._programs_stopped:
             return Ended(0, "Container exited after the stop signal")
         if code is None:
@@ -241,7 +253,8 @@ class DockerContainer:
                 if state["ExitCode"] != _SIGKILL_EXIT_CODE or self._stop_requested.is_set() or state.get("OOMKilled"):
                     break
                 await asyncio.sleep(_MEMORY_SECONDS)
-        except EngineAway:  # without live-restore, the engine stops its containers and then exits
+        # Without live-restore, an engine that shuts down stops its containers and then exits.
+        except EngineAway:
             return Ended(code << 8, f"Container exited with status {code} when Docker's engine stopped")
         return _describe_exit(details)
 
@@ -254,7 +267,8 @@ class DockerContainer:
     async def _wait_for_exit(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
         """Wait until the container exits, and return its exit code.
 
-        Return None if it was stopped while the engine was away.
+        Returns None if the container was stopped while the engine was away. `output_task` is the task that copies the
+        output.
         """
         reported = asyncio.create_task(self._wait_through_engine(output, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
@@ -268,7 +282,7 @@ class DockerContainer:
     async def _wait_through_engine(self, output: asyncio.Task[None], *, tty: bool) -> int:
         """Wait until the engine reports the exit code and the output has been copied, and return the code.
 
-        This outlasts any number of restarts of the engine. Raises EngineError if the container is gone.
+        The wait continues across any number of restarts of the engine. Raises EngineError if the container is gone.
         """
         was_away = False
         try:
@@ -283,7 +297,8 @@ class DockerContainer:
                 output.cancel()
                 output = asyncio.create_task(self._resume_output(tty=tty))
 
-            # A stream that was opened after the container exited is never closed, hence the timeout.
+            # If the stream was reopened after the container had already exited, the engine never closes it. So use a
+            # timeout in that case.
             with suppress(EngineError, TimeoutError):
                 await asyncio.wait_for(output, _LAST_OUTPUT_SECONDS if was_away else None)
             return code
@@ -296,7 +311,7 @@ class DockerContainer:
         Raises EngineAway if the engine stops waiting while the container is still running.
         """
         with suppress(EngineError):
-            # A negative code is no exit code, so look at the container's state instead.
+            # A negative number is not a real exit code. In that case, look at the container's state below.
             if (code := await self._engine.wait(self._settings.name)) >= 0:
                 return code
 
@@ -306,10 +321,10 @@ class DockerContainer:
         return int(state["ExitCode"])
 
     async def _wait_without_engine(self) -> None:
-        """Return once a container that was told to stop has exited, and the engine is not there to report it.
+        """Return once the container was told to stop, has exited, and the engine is not there to report the exit.
 
-        A container that exits by itself is left to the engine, because only the exit status distinguishes a finished
-        job from a failed one.
+        If the container exits by itself, this method never returns, and the caller keeps waiting for the engine. Only
+        the engine knows the exit status, which is needed to tell a finished job from a failed job.
         """
         await self._stop_requested.wait()
         while not self._has_ended():
@@ -323,9 +338,9 @@ class DockerContainer:
             await self._copy_output(asyncio.Event(), tty=tty)
 
     async def _copy_output(self, attached: asyncio.Event, *, tty: bool) -> None:
-        """Copy the container's stdout and stderr to those of this process.
+        """Copy the container's stdout and stderr to this process's stdout and stderr.
 
-        `attached` is set once the stream is open.
+        The event `attached` is set once the stream is open.
         """
         # `stream` is 1 or 2, which is also the file descriptor to write to.
         async for stream, chunk in self._engine.output(self._settings.name, tty=tty, ready=attached.set):
@@ -336,7 +351,10 @@ class DockerContainer:
 
 
 async def _wait_until_attached(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -> None:
-    """Wait for `ready`. If the task `output` finishes first, raise its error, or else EngineError."""
+    """Wait until `attached` completes, which means that the container's output stream is open.
+
+    If the task that copies the output finishes first, raise that task's exception, or else EngineError.
+    """
     waiting = asyncio.create_task(ready)
     await asyncio.wait({waiting, output}, return_when=asyncio.FIRST_COMPLETED)
     if not waiting.done():
@@ -346,7 +364,7 @@ async def _wait_until_attached(ready: Coroutine[Any, Any, bool], output: asyncio
 
 
 def _describe_start(details: Json) -> Started:
-    """Build the report about a running container, with its IP addresses, from the engine's inspection of it."""
+    """Build the report about a running container, with its IP addresses. `details` is from `docker inspect`."""
     settings = details["NetworkSettings"]
     networks = {} if details["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
     infos = []
@@ -368,7 +386,7 @@ def _describe_start(details: Json) -> Started:
 
 
 def _describe_exit(details: Json) -> Ended:
-    """Build the report about an exited container from the engine's inspection of it."""
+    """Build the report about a container that has exited. `details` is from `docker inspect`."""
     state = details["State"]
     code = int(state["ExitCode"])
     if state.get("OOMKilled") and code != 0:

@@ -1,14 +1,15 @@
-"""Chooses Docker's CPU shares so that, on cgroup v2, a container gets the same CPU weight per `cpus` as a plain task.
+"""Chooses a Docker container's CPU shares so that it gets the same cgroup v2 CPU weight as a task outside Docker.
 
-Docker accepts only the shares of cgroup v1, and its OCI runtime converts them to a weight. There are two conversions,
-and the engine does not report which one it uses:
+A task should get the weight 100 for each of its `cpus`. But Docker accepts only the CPU shares of cgroup v1, and its
+OCI runtime (such as runc) converts the shares to a weight. There are two conversions, and the engine does not report
+which is in use:
 
-    the line     Older runtimes convert linearly. The usual 1024 shares for one CPU become the weight 39.
-    the curve    Recent runtimes give one CPU the weight 100, but a tenth of a CPU 17 instead of 10.
+    linear    Older runtimes convert linearly. The usual 1024 shares for one CPU become the weight 39.
+    curved    Recent runtimes give one CPU the weight 100, but a tenth of a CPU 17 instead of 10.
 
-A container therefore starts with the shares that are right for the line. If it ends up with the wrong weight, it gets
-the shares for the curve. Writing the weight directly would not last, because systemd restores its own value at each
-reload.
+A container therefore starts with the shares that are right for the linear conversion. If the resulting weight is wrong,
+the container gets the shares for the curved conversion. Writing the weight directly would not last, because systemd
+restores its own value at each reload.
 """
 
 from __future__ import annotations
@@ -34,10 +35,10 @@ def shares_for_curve(cpus: float) -> int:
 
 
 async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -> None:
-    """Switch a running container to the shares for the curve if its CPU weight is not the intended one.
+    """If a running container has the wrong CPU weight, give it the shares for the curved conversion.
 
-    `details` is the engine's inspection of the container. Shares that a task's parameter has set are left alone. Raises
-    EngineError, and OSError if the container has exited.
+    `details` is what `docker inspect` reports about the container. If the task has set its own shares with a Docker
+    parameter, they are left alone. Raises EngineError, and OSError if the container has exited.
     """
     if details["HostConfig"].get("CpuShares") != shares_for_line(cpus):
         return
@@ -47,7 +48,10 @@ async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -
 
 
 def _find_shares(cpus: float, convert: Callable[[int], int]) -> int:
-    """Return the smallest number of shares that `convert` turns into the weight for `cpus`, or else the maximum."""
+    """Return the smallest number of shares that `convert` turns into the weight for `cpus`.
+
+    If no number of shares is large enough, return the maximum.
+    """
     index = bisect_left(_SHARES, cpu_weight(cpus), key=convert)
     return _SHARES[min(index, len(_SHARES) - 1)]
 

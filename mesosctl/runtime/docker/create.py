@@ -1,11 +1,11 @@
 """Builds the JSON body of Docker's "create container" call from a task's ContainerInfo and CommandInfo.
 
-`create_request` is the entry point. Besides the task, it needs the settings that the agent chose for the container,
-such as its name, sandbox and limits. They are called `place` throughout (`ContainerPlace`). The rules are those of
-Apache Mesos (src/docker/docker.cpp, `Docker::RunOptions::create`).
+`build_create_request` is the entry point. Besides the task, it needs the `ContainerSettings` that the agent chose, such
+as the container's name, sandbox and limits. The rules follow Apache Mesos (src/docker/docker.cpp,
+`Docker::RunOptions::create`).
 
-A container of type MESOS with a Docker image is run by Docker too. It is translated (see `get_docker_info`), and its
-command is interpreted as Mesos' own containerizer would.
+Docker also runs containers of type MESOS that have a Docker image. `get_docker_info` translates their description.
+Their command is interpreted in the way that Mesos' own containerizer would interpret it.
 """
 
 from __future__ import annotations
@@ -35,9 +35,9 @@ LABEL_AGENT = "mesos.agent.work_dir"
 CPU_SHARES_PER_CPU = 1024
 MIN_CPU_SHARES = 2
 _DEFAULT_WEIGHT_CPUS = 0.1
-"""The `cpus` from which the weight is computed if a task requests none.
+"""The number of CPUs from which the CPU weight is computed if a task requests no CPUs.
 
-Such a container then weighs as much as a plain task without `cpus`, which has only its executor's share.
+Outside Docker, such a task would still get the 0.1 CPUs of its executor. This gives both kinds of task the same weight.
 """
 CFS_PERIOD_MICROSECONDS = 100_000
 MIN_CFS_QUOTA_MICROSECONDS = 1000
@@ -51,7 +51,7 @@ _NETWORK_MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NON
 
 
 class SharedGroup(msgspec.Struct, frozen=True):
-    """The parent control group in which Docker containers compete for CPU with tasks that are plain processes."""
+    """A parent control group that holds both Docker containers and other tasks, so that they compete fairly for CPU."""
 
     parent: str
     """The group's name, as for `docker run --cgroup-parent`."""
@@ -80,13 +80,13 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     log_driver: str = ""
     """The engine's default log driver."""
     log_options: dict[str, str] = {}
-    """Size limits for the log driver json-file, which has none by default. The task's parameters take precedence."""
+    """Size limits for the log driver json-file, which is otherwise unlimited. The task's parameters take precedence."""
     variables: dict[str, str] = {}
     """The environment variables from the agent's flag `--executor_environment_variables`."""
     secret_files: dict[str, str] = {}
     """The files of secret volumes, by `container_path`."""
     user: str | None = None
-    """`uid:gid`. If None, the command's user applies, or else the image's."""
+    """The user as `uid:gid`. If None, the command's user applies, or else the image's user."""
     working_directory: str | None = None
     """If None, the image's working directory applies."""
     resolver: ContainerResolver | None = None
@@ -94,17 +94,22 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     process_limit: int | None = None
     """The maximum number of processes. The task's parameter `pids-limit` takes precedence."""
     shared_group: SharedGroup | None = None
-    """If None, the engine chooses the control group. The task's parameter `cgroup-parent` takes precedence."""
+    """The parent control group. If None, the engine chooses it. The task's parameter `cgroup-parent` takes
+    precedence.
+    """
     has_cgroup_v2: bool = False
 
     @property
     def weighed_cpus(self) -> float:
-        """The `cpus` that determine the container's weight in the shared group."""
+        """The number of CPUs from which the container's CPU weight in `shared_group` is computed."""
         return self.cpus or _DEFAULT_WEIGHT_CPUS
 
     @property
     def has_cpu_weight(self) -> bool:
-        """Whether the container's CPU shares must be chosen to give a certain cgroup v2 weight (see `cpu_weight`)."""
+        """Whether the container must get exactly the cgroup v2 weight that a task outside Docker would get.
+
+        Its CPU shares must then be chosen with care (see `cpu_weight.py`).
+        """
         return self.shared_group is not None and self.shared_group.version == 2
 
 
@@ -113,9 +118,9 @@ class RequestError(ValueError):
 
 
 def get_docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
-    """Return a container's DockerInfo. For type MESOS with a Docker image, build an equivalent one.
+    """Return a container's DockerInfo. Raises RequestError.
 
-    Raises RequestError.
+    A container of type MESOS has no DockerInfo. If it has a Docker image, an equivalent DockerInfo is built.
     """
     image = docker_image(container)
     if image is None:
@@ -153,14 +158,16 @@ def create_request(
 ) -> Json:
     """Return the body of the call that creates a task's container.
 
-    `resources` are the task's resources; only ports among them may be published. `limits` are its limits for cpus and
-    for memory in MB, each of which may be infinite. `environment` has variables in addition to the command's. Raises
-    RequestError and ParameterError.
+    `resources` are the task's resources. The container may publish only host ports that are listed there. `limits` is
+    the pair of the task's CPU limit and its memory limit in MB. Either may be infinite, or None if the task sets no
+    limit. `environment` has variables to add to the command's own.
+
+    Raises RequestError and ParameterError.
     """
     docker = get_docker_info(container)
     variables = with_environment(place.variables | (environment or {}), command.environment)
     variables |= {"MESOS_SANDBOX": place.mapped_sandbox, "MESOS_CONTAINER_NAME": place.name}
-    # A volume with a colon is a bind mount or a named volume, and one without is an anonymous volume.
+    # An entry with a colon is a bind mount or a named volume. An entry without a colon is an anonymous volume.
     volumes = [_format_volume(volume, place) for volume in container.volumes]
 
     body: Json = {
@@ -200,7 +207,7 @@ def create_request(
     if place.resolver:
         _apply_dns(body["HostConfig"], place.resolver)
 
-    # Limit the size of the logs if the driver would not.
+    # If the container uses the log driver that has no size limit, add the agent's limits.
     log_config = body["HostConfig"].get("LogConfig", {})
     if place.log_options and log_config.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
         options = place.log_options | log_config.get("Config", {})
@@ -211,9 +218,9 @@ def create_request(
 def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
     """Make a container use mesosctl's DNS service, unless the task configures DNS itself.
 
-    Where possible, the service's resolv.conf is mounted, because the service updates that file when the host's DNS
-    settings change. In a user-defined network, or if the task sets search domains or options, Docker must generate the
-    file. Then only the DNS servers are set.
+    Where possible, the service's resolv.conf is mounted into the container, because the service keeps that file up to
+    date when the host's DNS settings change. But Docker must generate the file itself in a user-defined network, or if
+    the task sets search domains or DNS options. In those cases, Docker is only given the addresses of the DNS servers.
     """
     mode = host_config.get("NetworkMode") or "default"
     # A bind is `source:target:options`.
@@ -233,9 +240,9 @@ def _apply_dns(host_config: Json, resolver: ContainerResolver) -> None:
 
 
 def _resolve_user(name: str) -> str:
-    """Return a user's `uid:gid` on the host, which owns the sandbox.
+    """Return the `uid:gid` that a user has on the host. The container needs these ids because they own the sandbox.
 
-    A name that the host does not know is returned unchanged, to be looked up in the image.
+    A name that the host does not know is returned unchanged, so that Docker looks it up in the image.
     """
     try:
         account = pwd.getpwnam(name)
@@ -247,9 +254,9 @@ def _resolve_user(name: str) -> str:
 def _apply_command(body: Json, command: CommandInfo, *, replaces_entrypoint: bool) -> None:
     """Set `Entrypoint` and `Cmd` in the body.
 
-    A shell command replaces the image's entrypoint. Otherwise the program and its arguments are passed to the
-    entrypoint. With `replaces_entrypoint`, a program replaces the entrypoint too. `command.arguments[0]` is then the
-    program's name, as in argv, and is dropped.
+    A shell command always replaces the image's entrypoint. Any other command is normally passed to the entrypoint as
+    arguments. With `replaces_entrypoint`, a command that names a program replaces the entrypoint instead. In that case
+    `command.arguments[0]` is the program's name, as in argv, and is dropped.
     """
     if command.shell:
         if command.value is None:
@@ -269,7 +276,7 @@ def _apply_command(body: Json, command: CommandInfo, *, replaces_entrypoint: boo
 
 
 def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
-    """Apply the terminal, the resource limits and the size of /dev/shm."""
+    """Set the container's terminal, its ulimits and the size of its /dev/shm in the body."""
     host_config = body["HostConfig"]
     if container.tty_info:
         body["Tty"] = True
@@ -305,8 +312,9 @@ def build_limits(place: ContainerPlace, cpus_limit: float | None = None, mem_lim
     memory = mem_limit if mem_limit is not None else place.mem
     if 0 < memory < math.inf:
         limits["Memory"] = max(int(memory * _MB), MIN_MEMORY_BYTES)
-    # With a memory limit, the requested memory becomes a soft limit. That is left out on cgroup v2, where it would be
-    # `memory.low` and protect the container's file cache at the expense of the host's services.
+    # If the task sets a separate memory limit, the memory that it requested becomes a soft limit. This is not done on
+    # cgroup v2. There a soft limit is `memory.low`, which would protect the container's file cache at the expense of
+    # the host's services.
     if mem_limit is not None and not place.has_cgroup_v2:
         limits["MemoryReservation"] = max(int(place.mem * _MB), MIN_MEMORY_BYTES)
     return limits
@@ -356,9 +364,11 @@ def _format_path_bind(source: str, target: str, options: str, place: ContainerPl
 def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
     """Find where a path in the container's sandbox is stored on the host.
 
-    Return the host directory (a persistent volume or the sandbox), the path within it, and its mode, "ro" or "rw".
-    Persistent volumes are mounted into the sandbox only inside the container. On the host, the same path is an ordinary
-    directory, and data written there would not reach the next task.
+    Returns a host directory, the path within that directory, and the mode "ro" or "rw". The directory is the sandbox,
+    unless the path lies in a persistent volume. In that case it is the volume's own directory.
+
+    The distinction matters because a persistent volume is mounted into the sandbox only inside the container. On the
+    host, that part of the sandbox is an ordinary directory, and data written there would not reach the next task.
     """
     path_in_container = PurePosixPath(posixpath.normpath(posixpath.join(place.mapped_sandbox, path)))
     volumes = [bind.rsplit(":", 2) for bind in place.binds]
@@ -372,7 +382,8 @@ def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
 def _refuse_link_out(directory: str, path: str) -> None:
     """Raise RequestError if `path` leads out of `directory` through a symbolic link.
 
-    A fetched archive or a volume may contain a link to anywhere, and the engine would mount its target.
+    A fetched archive or a volume may contain a link to anywhere on the host, and the engine would mount the link's
+    target.
     """
     root = posixpath.realpath(directory)
     unresolved = posixpath.join(root, path)

@@ -36,7 +36,7 @@ _SWAP_FACTOR = 2
 
 
 class EngineError(Exception):
-    """The engine cannot be reached (`status` is 0), or refused a call."""
+    """A call to the engine has failed. `status` is the HTTP status of a refusal, or 0 for other failures."""
 
     def __init__(self, message: str, status: int = 0) -> None:
         super().__init__(message)
@@ -49,7 +49,7 @@ class EngineError(Exception):
 
 
 class EngineAway(EngineError):
-    """The engine has not answered. That says nothing about its containers, which may outlive it."""
+    """The engine has not answered. Containers may still be running, because they can outlive the engine."""
 
 
 class Engine:
@@ -63,7 +63,10 @@ class Engine:
         self._version: tuple[int, int] | None = None
         """The negotiated API version. None before the first call."""
         self._lowers_file_limit = False
-        """Whether this engine gives containers a low limit of open files (see `open_files`)."""
+        """Whether this engine is recent enough to give containers a low default limit of open files.
+
+        `create` then sets the limit explicitly (see `open_files.py`).
+        """
 
     async def close(self) -> None:
         await self._session.close()
@@ -102,7 +105,7 @@ class Engine:
         return {container.image_id for container in await self._list_containers()}
 
     async def remove_image(self, reference: str) -> None:
-        """Remove an image's name, and the image too if that was its last name.
+        """Remove one name of an image. The image itself is removed with its last name.
 
         The removal is never forced. Nothing happens if the name does not exist.
         """
@@ -177,8 +180,8 @@ class Engine:
     async def update(self, name: str, resources: Json) -> None:
         """Change the limits of a container. Does nothing if the container does not exist.
 
-        The limit for memory plus swap must not be below the memory limit, so it is scaled along with a new memory
-        limit.
+        Docker has a second limit for memory plus swap, which must not be below the memory limit. So when the memory
+        limit changes, the second limit is scaled by the same factor.
         """
         if (details := await self.inspect(name)) is None:
             return
@@ -208,9 +211,10 @@ class Engine:
         return statistics
 
     async def output(self, name: str, *, tty: bool, ready: Callable[[], None]) -> AsyncIterator[tuple[int, bytes]]:
-        """Attach to a container that has not started yet, and yield (STDOUT or STDERR, data) until it exits.
+        """Attach to a container, and yield (STDOUT or STDERR, data) until the container exits.
 
-        `ready` is called as soon as no output can be missed any more. The container may be started then.
+        The callback `ready` is called once the stream is open. To get all of the output, start the container only after
+        that.
         """
         query = {"stream": "1", "stdout": "1", "stderr": "1"}
         async with self._request("POST", f"/containers/{name}/attach", query, None) as answer:
@@ -227,7 +231,7 @@ class Engine:
     ) -> int:
         """Run a program inside a running container, and return its exit code. Its output is discarded.
 
-        `running` is set while the program runs, so that callers can tell a slow program from a slow engine.
+        The event `running` is set while the program runs, so that callers can tell a slow program from a slow engine.
         """
         running = running or asyncio.Event()
         body = {"Cmd": arguments, "Env": environment, "AttachStdout": True, "AttachStderr": True}
@@ -240,7 +244,7 @@ class Engine:
         running.clear()
 
         exec_state = await self.inspect_exec(created["Id"])
-        # This happens if the engine was restarted, or is about to exit.
+        # The exit code is missing if the engine was restarted, or is about to exit.
         if exec_state is None or exec_state["ExitCode"] is None:
             raise EngineAway(f"Docker engine at {self._socket}: it has lost track of the command")
         return int(exec_state["ExitCode"])
@@ -250,7 +254,9 @@ class Engine:
     async def create_exec(
         self, name: str, arguments: list[str], environment: list[str], *, tty: bool, size: tuple[int, int] | None
     ) -> str:
-        """Prepare a command in a running container, and return its id. `size` is its terminal's (rows, columns)."""
+        """Prepare a command in a running container, and return the command's id. `size` is the terminal's (rows,
+        columns).
+        """
         body: Json = {"Cmd": arguments, "Env": environment, "Tty": tty, "ConsoleSize": size}
         body |= {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True}
         return str((await self._call("POST", f"/containers/{name}/exec", body=body))["Id"])
@@ -258,8 +264,8 @@ class Engine:
     async def start_exec(self, id: str, *, tty: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Start a prepared command, and return the streams for its output and its input.
 
-        Without a terminal, the output must be split with `read_frames`. The request is written by hand, because the
-        engine turns the HTTP connection into a raw stream, which aiohttp does not support.
+        If the command has no terminal, the caller must split the output with `read_frames`. This method does not use
+        aiohttp, because the engine turns the HTTP connection into a raw stream, and aiohttp does not support that.
         """
         assert self._version is not None
         body = json.dumps({"Detach": False, "Tty": tty})
@@ -333,8 +339,8 @@ class Engine:
     ) -> AsyncIterator[aiohttp.ClientResponse]:
         """Send a request with the negotiated API version, and yield the response. Raises EngineError.
 
-        If the engine rejects a version that was negotiated earlier, another release of Docker has been installed since.
-        The version is then negotiated again, and the request repeated once.
+        If the engine rejects the version that was negotiated earlier, Docker has been upgraded or downgraded since. The
+        version is then negotiated again, and the request is repeated once.
         """
         # There are at most two attempts, and only the first may use the version that was negotiated earlier.
         for uses_cached_version in (self._version is not None, False):
@@ -361,7 +367,7 @@ class Engine:
         body: Json | None = None,
         headers: Mapping[str, str] | None = None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request for exactly this path, and yield the response.
+        """Send a request without adding the API version to `path`, and yield the response.
 
         Raises EngineError for an error status, and EngineAway if the connection fails.
         """

@@ -11,13 +11,16 @@ from pathlib import Path
 
 
 class FirstProcess:
-    """The process with pid 1 in a container, by its pid on the host. Create it while the container is running."""
+    """The process that has pid 1 in a container. `pid` is its pid on the host.
+
+    Create this object while the container is running.
+    """
 
     def __init__(self, pid: int, container_id: str) -> None:
         self.pid = pid
         self.container_id = container_id
         self._is_visible = self._is_in_container()
-        """Whether the process can be seen on this host. It cannot if the engine runs in a virtual machine."""
+        """Whether this host can see the process. That is not the case if the engine runs in a virtual machine."""
 
     @property
     def has_ended(self) -> bool:
@@ -25,9 +28,10 @@ class FirstProcess:
         return self._is_visible and not self._is_in_container()
 
     def signal(self, number: int) -> bool:
-        """Send a signal unless the process has exited.
+        """Send a signal to the process, unless the process has exited.
 
-        Return False if only the engine can send it, for example because the agent is not root.
+        Returns False if the signal cannot be sent from here, for example because the agent is not root. The caller must
+        then ask the engine to send it.
         """
         if not self._is_visible:
             return False
@@ -40,7 +44,10 @@ class FirstProcess:
         return True
 
     def _is_in_container(self) -> bool:
-        """Return whether the pid exists in the container's control group. That rules out a reused pid."""
+        """Return whether a process with this pid exists in the container's control group.
+
+        Checking the group rules out an unrelated process that has been given the same pid.
+        """
         try:
             return self.container_id in Path(f"/proc/{self.pid}/cgroup").read_text()
         except (FileNotFoundError, ProcessLookupError, PermissionError):

@@ -14,12 +14,15 @@ from mesosctl.runtime.process.user import ROOT, Ids
 _MAX_FILE_BYTES = 2**18
 _MAX_ID = 2**31 - 1
 _MAX_SERVICE_UIDS = 100
-"""The most uids that `service_uids` returns.
+"""The maximum number of uids that `service_uids` returns.
 
-They go into a file's access control list, which must fit into one disk block.
+The caller adds these uids to a directory's access control list, which must fit into one disk block.
 """
 _FIRST_RESERVED_UID = 60_000
-"""From here on, uids belong to `nobody`, and to the accounts as which mesosctl runs the tasks of Marathon groups."""
+"""Uids from this number upwards are no service accounts.
+
+They belong to `nobody`, and to the accounts that mesosctl creates for the tasks of Marathon groups.
+"""
 
 
 class ImageAccounts(NamedTuple):
@@ -33,12 +36,14 @@ class ImageAccounts(NamedTuple):
     def resolve(self, user: str | None) -> Ids | None:
         """Return the uid and gid for `USER[:GROUP]`, as Docker would. Each part is a name or a number.
 
-        Without `user`, the image's default applies. The result is None if the image does not define one of the names.
+        If `user` is None or empty, the image's default user applies. The result is None if the image does not define
+        the user's or the group's name.
         """
         name, _, group = (user or self.default_user or "0").partition(":")
         ids = self.users.get(name)
         if (uid := _parse_id(name)) is not None:
-            # A number gets the group of the account with that uid or, if there is none, root's group.
+            # For a numeric user, the group is the primary group of the account with that uid. If the image has no such
+            # account, it is root's group.
             ids = next((known for known in self.users.values() if known.uid == uid), Ids(uid, ROOT.gid))
 
         if ids is None or not group:
@@ -47,9 +52,9 @@ class ImageAccounts(NamedTuple):
         return None if gid is None else Ids(ids.uid, gid)
 
     def service_uids(self) -> list[int]:
-        """Return the uids of the image's accounts to which a program that starts as root might switch.
+        """Return the uids of the image's service accounts. A program that starts as root might switch to any of them.
 
-        If there are too many, the highest are returned.
+        If there are more than `_MAX_SERVICE_UIDS`, the highest uids are returned.
         """
         uids = sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_RESERVED_UID})
         return uids[-_MAX_SERVICE_UIDS:]
@@ -58,9 +63,9 @@ class ImageAccounts(NamedTuple):
 async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
     """Read the users and groups of an image. Raises EngineError.
 
-    `place` has the agent's settings for the task's container. The engine only gives access to the files of containers,
-    so a temporary container is created, but never started. It gets the name and label of the task's container, so that
-    it is cleaned up in the same way if the agent stops meanwhile.
+    The engine gives access only to the files of containers, not of images. So a temporary container is created, but
+    never started. It gets the name and the label of the task's future container, from `settings`. If the agent exits
+    before removing the temporary container, the normal cleanup of task containers therefore finds it.
     """
     body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: place.agent_work_dir}}
     await engine.create(place.name, body)
@@ -87,10 +92,10 @@ def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccou
 
 
 def _read_entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
-    """Yield the name and two numbers from each line of /etc/passwd or /etc/group, given as a tar archive.
+    """Yield the name and the third and fourth fields from each line of /etc/passwd or /etc/group.
 
-    The numbers are the third and fourth fields: the uid and gid in passwd, and only a gid in group. A field that is not
-    a valid id becomes None.
+    `archive` is a tar archive that contains the file. In passwd, the two fields are the uid and the gid. In group, the
+    third field is the gid, and the fourth is of no use. A field that is not a valid id becomes None.
     """
     try:
         with tarfile.TarFile(fileobj=io.BytesIO(archive)) as tar:

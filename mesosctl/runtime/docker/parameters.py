@@ -1,8 +1,8 @@
 """Translates a task's Docker parameters, which are options of `docker run`, into fields of the engine's create call.
 
-The runtime calls the engine's API directly, so it must do here what the `docker` client would do. Options that would
-take control of the container away from the executor (`restart`, `rm`, `detach`, `name`) are refused. So are unknown
-options, because a task must not run differently from what was requested.
+mesosctl calls the engine's API directly, so it must do here what the `docker` client would do. Options that would take
+control of the container away from the executor (`restart`, `rm`, `detach`, `name`) are refused. Unknown options are
+refused too, because ignoring them would run the task differently from what was requested.
 """
 
 from __future__ import annotations
@@ -78,7 +78,10 @@ def _parse_device(text: str) -> Json:
 
 
 def _parse_security_option(text: str) -> str:
-    """Return a value of `security-opt`. In `seccomp=FILE`, the path is replaced by the JSON that the engine expects."""
+    """Return the value of a `security-opt` as the engine expects it.
+
+    In `seccomp=FILE`, the path is replaced by the file's JSON content. Other values are unchanged.
+    """
     name, sign, value = text.partition("=")
     if name != "seccomp" or not sign or value in ("unconfined", "builtin"):
         return text
@@ -117,16 +120,16 @@ _LIST_OPTIONS: dict[str, tuple[str, Reader]] = {
     "security-opt": ("HostConfig.SecurityOpt", _parse_security_option),
     "volumes-from": ("HostConfig.VolumesFrom", str),
 }
-"""The options that may be repeated. Each has the dotted path of the list that it appends to, and its parser."""
+"""The options that may be repeated. Each maps to the dotted path of a list in the body, and to a parser."""
 _FILE_OPTIONS = {"env-file": "Env", "label-file": "Labels"}
-"""The options whose value is a file with one entry per line, each with the field that receives the entries."""
+"""The options that name a file with one entry per line. Each maps to the field that receives the entries."""
 _MAP_OPTIONS = {
     "label": "Labels",
     "log-opt": "HostConfig.LogConfig.Config",
     "storage-opt": "HostConfig.StorageOpt",
     "sysctl": "HostConfig.Sysctls",
 }
-"""The options whose value is NAME=VALUE, each with the dotted path of the object that collects them."""
+"""The options whose value is NAME=VALUE. Each maps to the dotted path of the object that collects the pairs."""
 _SINGLE_VALUE_OPTIONS: dict[str, tuple[str, Reader]] = {
     "hostname": ("Hostname", str),
     "domainname": ("Domainname", str),
@@ -166,7 +169,7 @@ _SINGLE_VALUE_OPTIONS: dict[str, tuple[str, Reader]] = {
     "uts": ("HostConfig.UTSMode", str),
     "volume-driver": ("HostConfig.VolumeDriver", str),
 }
-"""The options with a single value. Each has the dotted path of the field that it sets, and its parser."""
+"""The options with a single value. Each maps to the dotted path of a field in the body, and to a parser."""
 
 
 def apply_parameters(body: Json, parameters: tuple[Parameter, ...]) -> None:
@@ -245,7 +248,7 @@ def _apply_publish(body: Json, value: str) -> None:
 
 
 def publish(body: Json, container_port: int, host_port: str, protocol: str, address: str = "") -> None:
-    """Publish a port of the container at a port of the host, or at any free one if `host_port` is empty."""
+    """Add a mapping from `host_port` to `container_port` to the body. An empty `host_port` means any free port."""
     port = f"{container_port}/{protocol}"
     body.setdefault("ExposedPorts", {})[port] = {}
     bindings = body.setdefault("HostConfig", {}).setdefault("PortBindings", {})

@@ -1,11 +1,12 @@
 """Gracefully stops the programs in a Docker container whose first process is a shell, as with `sh -c COMMAND`.
 
 The engine signals only the first process, and a shell does not forward signals. Killing the shell would make the kernel
-kill everything else in the container. So the shell is frozen with SIGSTOP, which keeps the container alive but starts
-no further command, and the programs below it are signalled from the host.
+kill everything else in the container. So the shell is frozen with SIGSTOP instead. The container stays alive, but the
+shell cannot start its next command. The programs below the shell are then signalled from the host.
 
-Each process is signalled once, and only when its parent is the frozen shell or has exited. This lets a server stop its
-own workers. Celery's workers, for example, abandon their jobs if they are signalled directly.
+Only the shell's direct children are signalled at first. A deeper process is signalled only after its parent has exited.
+This lets a server stop its own workers in an orderly way. Celery's workers, for example, abandon their jobs if they are
+signalled directly.
 """
 
 from __future__ import annotations
@@ -29,14 +30,15 @@ class _Process(NamedTuple):
     parent: int
     is_shell: bool
     caught: int
-    """The bit mask of the signals that the process has handlers for. Signal N is bit N - 1."""
+    """The bit mask of the signals for which the process has a handler. Signal N is bit N - 1."""
     ignored: int
     """The bit mask of the signals that the process ignores."""
 
     def handles(self, number: int) -> bool:
         """Return whether the process has its own handler for a signal."""
         if self.is_shell and number == Signals.SIGINT:
-            # Every shell catches SIGINT, so that does not show whether it has a trap. Look at SIGTERM instead.
+            # Every shell has a handler for SIGINT, so that handler does not show whether the script has a `trap`. Look
+            # at SIGTERM instead.
             number = Signals.SIGTERM
         return bool(self.caught >> (number - 1) & 1)
 
@@ -44,8 +46,9 @@ class _Process(NamedTuple):
 def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: bool) -> bool:
     """Freeze a container's first process if its programs would miss the stop signal. Return whether it was frozen.
 
-    They would miss it if the container's command is a shell without a trap. A shell with a trap stops its programs
-    itself. With `has_init`, the first process is Docker's init, and the command is its child.
+    The programs would miss the signal if the container's command is a shell without a `trap`. A shell with a `trap` is
+    expected to stop its programs itself. With `has_init`, the first process is Docker's init program, and the
+    container's command is the child of that process.
     """
     try:
         if container_id not in Path(f"/proc/{pid}/cgroup").read_text():
@@ -62,26 +65,28 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
 
 
 async def stop_programs(frozen: int, stop_signal: int) -> None:
-    """Send the stop signal to the programs below the frozen process, top down, and return when all have exited."""
+    """Send the stop signal to the descendants of `frozen_pid`, parents first, and return when all have exited."""
     signalled: set[int] = set()
     living: dict[int, _Process] = {}
     listed: set[int] | None = None
     while True:
-        # Keep following the processes that are already known. If the container shares the host's PID namespace, orphans
-        # are adopted by the host's init, and are no longer descendants of the frozen process.
+        # Also include the processes that were found in earlier rounds. If the container shares the host's PID
+        # namespace, orphans are adopted by the host's init, and are no longer descendants of the frozen process.
         previously_listed, listed = listed, {*living, *find_descendants(frozen, *living)}
         living = {pid: process for pid in listed if (process := _read_process(pid))}
-        # Require two equal listings, because a single one can miss the children of a process that is just exiting.
+        # Finish only after two equal listings in a row, because a single listing can miss the children of a process
+        # that is just exiting.
         if not living and listed == previously_listed:
             return
 
         for pid, process in living.items():
-            # A process is due if no living program is its parent: it is a child of the frozen process, or an orphan.
+            # Signal a process once its parent is not among the living programs. The process is then a child of the
+            # frozen process, or an orphan.
             if process.parent not in living and pid not in signalled:
                 signalled.add(pid)
                 with suppress(OSError):
-                    # The image's stop signal is meant for its own server. Programs that do not handle it get SIGTERM,
-                    # because SIGQUIT, for example, would make them dump core.
+                    # The image's stop signal is meant for the image's main program. Programs without a handler for that
+                    # signal get SIGTERM, because SIGQUIT, for example, would make them dump core.
                     os.kill(pid, stop_signal if process.handles(stop_signal) else Signals.SIGTERM)
         await asyncio.sleep(_POLL_SECONDS)
 
