@@ -264,13 +264,13 @@ class DockerContainer:
             raise EngineError(f"The container {self._settings.name} is gone")
         return details
 
-    async def _wait_for_exit(self, output: asyncio.Task[None], *, tty: bool) -> int | None:
+    async def _wait_for_exit(self, output_task: asyncio.Task[None], *, tty: bool) -> int | None:
         """Wait until the container exits, and return its exit code.
 
         Returns None if the container was stopped while the engine was away. `output_task` is the task that copies the
         output.
         """
-        reported = asyncio.create_task(self._wait_through_engine(output, tty=tty))
+        reported = asyncio.create_task(self._wait_through_engine(output_task, tty=tty))
         unreported = asyncio.create_task(self._wait_without_engine())
         try:
             await asyncio.wait({reported, unreported}, return_when=asyncio.FIRST_COMPLETED)
@@ -279,7 +279,7 @@ class DockerContainer:
             reported.cancel()
             unreported.cancel()
 
-    async def _wait_through_engine(self, output: asyncio.Task[None], *, tty: bool) -> int:
+    async def _wait_through_engine(self, output_task: asyncio.Task[None], *, tty: bool) -> int:
         """Wait until the engine reports the exit code and the output has been copied, and return the code.
 
         The wait continues across any number of restarts of the engine. Raises EngineError if the container is gone.
@@ -294,16 +294,16 @@ class DockerContainer:
 
                 # The output stream broke when the engine went away, so open it again.
                 await asyncio.sleep(_RETRY_SECONDS)
-                output.cancel()
-                output = asyncio.create_task(self._resume_output(tty=tty))
+                output_task.cancel()
+                output_task = asyncio.create_task(self._resume_output(tty=tty))
 
             # If the stream was reopened after the container had already exited, the engine never closes it. So use a
             # timeout in that case.
             with suppress(EngineError, TimeoutError):
-                await asyncio.wait_for(output, _LAST_OUTPUT_SECONDS if was_away else None)
+                await asyncio.wait_for(output_task, _LAST_OUTPUT_SECONDS if was_away else None)
             return code
         finally:
-            output.cancel()
+            output_task.cancel()
 
     async def _request_exit_code(self) -> int:
         """Ask the engine to wait for the container's exit, and return the exit code.
@@ -350,16 +350,16 @@ class DockerContainer:
                     written += os.write(stream, chunk[written:])
 
 
-async def _wait_until_attached(ready: Coroutine[Any, Any, bool], output: asyncio.Task[None]) -> None:
+async def _wait_until_attached(attached: Coroutine[Any, Any, bool], output_task: asyncio.Task[None]) -> None:
     """Wait until `attached` completes, which means that the container's output stream is open.
 
     If the task that copies the output finishes first, raise that task's exception, or else EngineError.
     """
-    waiting = asyncio.create_task(ready)
-    await asyncio.wait({waiting, output}, return_when=asyncio.FIRST_COMPLETED)
+    waiting = asyncio.create_task(attached)
+    await asyncio.wait({waiting, output_task}, return_when=asyncio.FIRST_COMPLETED)
     if not waiting.done():
         waiting.cancel()
-        output.result()
+        output_task.result()
         raise EngineError("The container's output stream closed before it started")
 
 

@@ -149,7 +149,7 @@ def get_docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
 
 
 def create_request(
-    place: ContainerPlace,
+    settings: ContainerPlace,
     container: ContainerInfo,
     command: CommandInfo,
     resources: Iterable[Resource] = (),
@@ -165,38 +165,38 @@ def create_request(
     Raises RequestError and ParameterError.
     """
     docker = get_docker_info(container)
-    variables = with_environment(place.variables | (environment or {}), command.environment)
-    variables |= {"MESOS_SANDBOX": place.mapped_sandbox, "MESOS_CONTAINER_NAME": place.name}
+    variables = with_environment(settings.variables | (environment or {}), command.environment)
+    variables |= {"MESOS_SANDBOX": settings.mapped_sandbox, "MESOS_CONTAINER_NAME": settings.name}
     # An entry with a colon is a bind mount or a named volume. An entry without a colon is an anonymous volume.
-    volumes = [_format_volume(volume, place) for volume in container.volumes]
+    volumes = [_format_volume(volume, settings) for volume in container.volumes]
 
     body: Json = {
         "Image": docker.image,
         "Env": [f"{name}={value}" for name, value in variables.items()],
-        "Labels": {LABEL_AGENT: place.agent_work_dir},
+        "Labels": {LABEL_AGENT: settings.agent_work_dir},
         "Volumes": {path: {} for path in volumes if ":" not in path},
         "HostConfig": {
             "Privileged": docker.privileged,
             "Binds": [
-                f"{place.sandbox}:{place.mapped_sandbox}",
-                *place.binds,
+                f"{settings.sandbox}:{settings.mapped_sandbox}",
+                *settings.binds,
                 *(bind for bind in volumes if ":" in bind),
             ],
             "RestartPolicy": {"Name": "no"},
-            **build_limits(place, *limits),
+            **build_limits(settings, *limits),
         },
     }
 
-    if place.shared_group:
-        body["HostConfig"]["CgroupParent"] = place.shared_group.parent
-    if place.process_limit:
-        body["HostConfig"]["PidsLimit"] = place.process_limit
+    if settings.shared_group:
+        body["HostConfig"]["CgroupParent"] = settings.shared_group.parent
+    if settings.process_limit:
+        body["HostConfig"]["PidsLimit"] = settings.process_limit
     if volume_driver := _find_volume_driver(container):
         body["HostConfig"]["VolumeDriver"] = volume_driver
-    if user := place.user or (command.user and _resolve_user(command.user)):
+    if user := settings.user or (command.user and _resolve_user(command.user)):
         body["User"] = user
-    if place.working_directory:
-        body["WorkingDir"] = place.working_directory
+    if settings.working_directory:
+        body["WorkingDir"] = settings.working_directory
 
     _apply_command(body, command, replaces_entrypoint=container.type is ContainerInfo.Type.MESOS)
     _apply_network(body, container, docker, resources)
@@ -204,13 +204,13 @@ def create_request(
 
     # The task's own `docker run` parameters come after the agent's settings, so that they take precedence.
     apply_parameters(body, docker.parameters)
-    if place.resolver:
-        _apply_dns(body["HostConfig"], place.resolver)
+    if settings.resolver:
+        _apply_dns(body["HostConfig"], settings.resolver)
 
     # If the container uses the log driver that has no size limit, add the agent's limits.
     log_config = body["HostConfig"].get("LogConfig", {})
-    if place.log_options and log_config.get("Type", place.log_driver) == _UNBOUNDED_DRIVER:
-        options = place.log_options | log_config.get("Config", {})
+    if settings.log_options and log_config.get("Type", settings.log_driver) == _UNBOUNDED_DRIVER:
+        options = settings.log_options | log_config.get("Config", {})
         body["HostConfig"]["LogConfig"] = {"Type": _UNBOUNDED_DRIVER, "Config": options}
     return body
 
@@ -294,35 +294,35 @@ def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
         host_config["ShmSize"] = container.linux_info.shm_size * _MB
 
 
-def build_limits(place: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
+def build_limits(settings: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
     """Return the fields of `HostConfig` that set the container's CPU shares, CPU quota and memory limits."""
     limits: Json = {}
-    cpus = place.weighed_cpus if place.shared_group else place.cpus
-    if place.has_cpu_weight:
+    cpus = settings.weighed_cpus if settings.shared_group else settings.cpus
+    if settings.has_cpu_weight:
         limits["CpuShares"] = shares_for_line(cpus)
     elif cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
 
-    default_ceiling = place.cpus if place.enable_cfs else math.inf
+    default_ceiling = settings.cpus if settings.enable_cfs else math.inf
     ceiling = default_ceiling if cpus_limit is None else cpus_limit
     if 0 < ceiling < math.inf:
         quota = max(int(CFS_PERIOD_MICROSECONDS * ceiling), MIN_CFS_QUOTA_MICROSECONDS)
         limits |= {"CpuPeriod": CFS_PERIOD_MICROSECONDS, "CpuQuota": quota}
 
-    memory = mem_limit if mem_limit is not None else place.mem
+    memory = mem_limit if mem_limit is not None else settings.mem
     if 0 < memory < math.inf:
         limits["Memory"] = max(int(memory * _MB), MIN_MEMORY_BYTES)
     # If the task sets a separate memory limit, the memory that it requested becomes a soft limit. This is not done on
     # cgroup v2. There a soft limit is `memory.low`, which would protect the container's file cache at the expense of
     # the host's services.
-    if mem_limit is not None and not place.has_cgroup_v2:
-        limits["MemoryReservation"] = max(int(place.mem * _MB), MIN_MEMORY_BYTES)
+    if mem_limit is not None and not settings.has_cgroup_v2:
+        limits["MemoryReservation"] = max(int(settings.mem * _MB), MIN_MEMORY_BYTES)
     return limits
 
 
-def _format_volume(volume: Volume, place: ContainerPlace) -> str:
+def _format_volume(volume: Volume, settings: ContainerPlace) -> str:
     """Return a volume in the syntax of `docker run --volume`. For an anonymous volume, that is just the target path."""
-    target = posixpath.join(place.mapped_sandbox, volume.container_path)
+    target = posixpath.join(settings.mapped_sandbox, volume.container_path)
     source, options = volume.host_path, _mode(volume)
 
     if volume.source:
@@ -338,30 +338,30 @@ def _format_volume(volume: Volume, place: ContainerPlace) -> str:
                 if posixpath.isabs(source) or ".." in source.split("/"):
                     raise RequestError(f"The path '{source}' of a volume leads out of the sandbox")
             case Volume.Source.Type.SECRET:
-                source, options = place.secret_files[volume.container_path], "ro"
+                source, options = settings.secret_files[volume.container_path], "ro"
             case other:
                 raise RequestError(f"Docker containers do not support volumes of type {other}")
 
     if source is None:
         return target
-    return _format_path_bind(source, target, options, place)
+    return _format_path_bind(source, target, options, settings)
 
 
-def _format_path_bind(source: str, target: str, options: str, place: ContainerPlace) -> str:
+def _format_path_bind(source: str, target: str, options: str, settings: ContainerPlace) -> str:
     """Return `source:target:options` for a bind mount. `source` is absolute on the host, or relative to the sandbox."""
     if ":" in source or ":" in target:
         raise RequestError(f"The path '{source if ':' in source else target}' of a volume has a colon")
     if posixpath.isabs(source):
         return f"{source}:{target}:{options}"
 
-    root, path, mode = _locate_on_host(source, place)
+    root, path, mode = _locate_on_host(source, settings)
     _refuse_link_out(root, path)
     if mode == "ro":
         options = options.replace("rw", "ro", 1)
     return f"{posixpath.join(root, path) if path else root}:{target}:{options}"
 
 
-def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
+def _locate_on_host(path: str, settings: ContainerPlace) -> tuple[str, str, str]:
     """Find where a path in the container's sandbox is stored on the host.
 
     Returns a host directory, the path within that directory, and the mode "ro" or "rw". The directory is the sandbox,
@@ -370,13 +370,13 @@ def _locate_on_host(path: str, place: ContainerPlace) -> tuple[str, str, str]:
     The distinction matters because a persistent volume is mounted into the sandbox only inside the container. On the
     host, that part of the sandbox is an ordinary directory, and data written there would not reach the next task.
     """
-    path_in_container = PurePosixPath(posixpath.normpath(posixpath.join(place.mapped_sandbox, path)))
-    volumes = [bind.rsplit(":", 2) for bind in place.binds]
+    path_in_container = PurePosixPath(posixpath.normpath(posixpath.join(settings.mapped_sandbox, path)))
+    volumes = [bind.rsplit(":", 2) for bind in settings.binds]
     # Try the longest mount point first, because volumes may be nested.
     for directory, mounted_at, mode in sorted(volumes, key=lambda volume: -len(volume[1])):
         if path_in_container.is_relative_to(mounted_at):
             return directory, "/".join(path_in_container.relative_to(mounted_at).parts), mode
-    return place.sandbox, path, "rw"
+    return settings.sandbox, path, "rw"
 
 
 def _refuse_link_out(directory: str, path: str) -> None:

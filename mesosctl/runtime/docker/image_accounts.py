@@ -60,21 +60,21 @@ class ImageAccounts(NamedTuple):
         return uids[-_MAX_SERVICE_UIDS:]
 
 
-async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
+async def read_accounts(engine: Engine, image: str, settings: ContainerPlace) -> ImageAccounts:
     """Read the users and groups of an image. Raises EngineError.
 
     The engine gives access only to the files of containers, not of images. So a temporary container is created, but
     never started. It gets the name and the label of the task's future container, from `settings`. If the agent exits
     before removing the temporary container, the normal cleanup of task containers therefore finds it.
     """
-    body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: place.agent_work_dir}}
-    await engine.create(place.name, body)
+    body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: settings.agent_work_dir}}
+    await engine.create(settings.name, body)
     try:
-        container = await engine.inspect(place.name)
-        passwd = await engine.read_archive(place.name, "/etc/passwd", _MAX_FILE_BYTES)
-        group = await engine.read_archive(place.name, "/etc/group", _MAX_FILE_BYTES)
+        container = await engine.inspect(settings.name)
+        passwd = await engine.read_archive(settings.name, "/etc/passwd", _MAX_FILE_BYTES)
+        group = await engine.read_archive(settings.name, "/etc/group", _MAX_FILE_BYTES)
     finally:
-        await engine.remove(place.name)
+        await engine.remove(settings.name)
     default_user = container["Config"].get("User") if container else None
     return parse_accounts(default_user or "", passwd, group)
 

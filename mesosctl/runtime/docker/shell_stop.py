@@ -64,7 +64,7 @@ def freeze_shell(pid: int, container_id: str, stop_signal: int, *, has_init: boo
     return True
 
 
-async def stop_programs(frozen: int, stop_signal: int) -> None:
+async def stop_programs(frozen_pid: int, stop_signal: int) -> None:
     """Send the stop signal to the descendants of `frozen_pid`, parents first, and return when all have exited."""
     signalled: set[int] = set()
     living: dict[int, _Process] = {}
@@ -72,7 +72,7 @@ async def stop_programs(frozen: int, stop_signal: int) -> None:
     while True:
         # Also include the processes that were found in earlier rounds. If the container shares the host's PID
         # namespace, orphans are adopted by the host's init, and are no longer descendants of the frozen process.
-        previously_listed, listed = listed, {*living, *find_descendants(frozen, *living)}
+        previously_listed, listed = listed, {*living, *find_descendants(frozen_pid, *living)}
         living = {pid: process for pid in listed if (process := _read_process(pid))}
         # Finish only after two equal listings in a row, because a single listing can miss the children of a process
         # that is just exiting.
