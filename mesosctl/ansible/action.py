@@ -36,7 +36,13 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 
 from mesosctl.ansible import internals
-from mesosctl.ansible.components import FOR_ANY_HOST, Done, HostComponents, Part, Request
+from mesosctl.ansible.components import (
+    COMPONENTS_FOR_ANY_HOST,
+    AppliedComponents,
+    ApplyOptions,
+    HostComponents,
+    Request,
+)
 from mesosctl.ansible.connection import BorrowedConnection
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.playbook import Playbook, open_run_memory
@@ -56,7 +62,7 @@ ARGUMENTS = {
     "wait": {"type": "bool", "default": True},
     "request_restart": {"type": "bool", "default": False},
 }
-PRECEDE_ROLLING_RESTART = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
+COMPONENTS_BEFORE_ROLLING_RESTART = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
 """The components that show that a rolling restart will follow.
 
 Some Ansible roles end with a rolling restart. This set has one component from the first task of each such role. Rolling
@@ -80,7 +86,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             playbook = Playbook(self, task_vars, arguments["inventory"])
             memory = open_run_memory()  # a store that all tasks of this playbook run share
             shows_diff = internals.is_diff_mode(self)
-            self._require_lockstep(arguments, task_vars)
+            self._refuse_unordered_strategy(arguments, task_vars)
             applied = self._apply(playbook, arguments, task_vars)
 
         changed = [outcome for outcome in applied.results if outcome.status in (Status.CHANGED, Status.PENDING)]
@@ -97,11 +103,13 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             result["diff"] = [{"prepared": _format_diff(change)} for change in changed]
         return result
 
-    def _require_lockstep(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
+    def _refuse_unordered_strategy(self, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> None:
         """Raise RefusedError if restarts must follow an order, but the play's strategy lets hosts run independently."""
         strategy = internals.get_strategy(self)
         restarts_in_order = (
-            arguments["look"] or arguments["request_restart"] or PRECEDE_ROLLING_RESTART & set(arguments["chapters"])
+            arguments["look"]
+            or arguments["request_restart"]
+            or COMPONENTS_BEFORE_ROLLING_RESTART & set(arguments["chapters"])
         )
         if (
             restarts_in_order
@@ -113,7 +121,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 fix="set `strategy: linear` for this play",
             )
 
-    def _apply(self, playbook: Playbook, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> Done:
+    def _apply(
+        self, playbook: Playbook, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]
+    ) -> AppliedComponents:
         """Apply the requested components to the task's host, or remove the services of the roles that it has lost."""
         name, request = task_vars["inventory_hostname"], self._build_request(arguments)
         connection = BorrowedConnection(self)
@@ -136,7 +146,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             components=arguments["chapters"],
             mode=Mode(write=writes, diff=internals.is_diff_mode(self) and not only_looks),
             step_timeout=arguments["step_timeout"],
-            part=Part(
+            part=ApplyOptions(
                 shared=arguments["shared"],
                 start=arguments["start"],
                 wait=arguments["wait"],
@@ -147,7 +157,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
 
 def _apply_to_non_member(
     components: HostComponents, request: Request, playbook: Playbook, task_vars: Mapping[str, Any]
-) -> Done:
+) -> AppliedComponents:
     """Handle a task on a host that is not a member of the cluster.
 
     On a former member, the cluster's firewall rules can be cleaned up. Any host can get the components in
@@ -162,12 +172,12 @@ def _apply_to_non_member(
         for former_member in admission.former.values():
             if playbook.ansible_name(admission.cluster, former_member) == name:
                 return replace(components, name=former_member.name).clean_up(request, former_member)
-        return Done()
+        return AppliedComponents()
 
-    if not FOR_ANY_HOST.issuperset(request.components):
+    if not COMPONENTS_FOR_ANY_HOST.issuperset(request.components):
         playbook.require_members()
         gate.warn(f"{name} is not a host of the cluster, so it gets none of its keys and services")
-        return Done()
+        return AppliedComponents()
 
     if any(map(playbook.is_member, task_vars["ansible_play_hosts_all"])):
         # The play also has members of the cluster. Run the safety checks on this host too, so that a failed check ends

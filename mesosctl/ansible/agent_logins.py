@@ -32,7 +32,7 @@ def mark_master_updated(cluster: Cluster, host: Host, facts: Facts) -> None:
 
     The file is created only during the switch, that is, while the master also accepts the shared credential.
     """
-    if facts.mesos.logins.accepts_shared and shared_login.knows_logins(facts):
+    if facts.mesos.logins.accepts_shared and shared_login.accepts_per_agent_credentials(facts):
         _marker_path(cluster, host).touch(mode=0o600)
 
 

@@ -56,15 +56,15 @@ from mesosctl.templates.filters import sh
 
 LOCK_SECONDS = 1800
 """How long the lock on a host lasts if the playbook dies without releasing it."""
-FOR_ANY_HOST = frozenset({*tasks.get_stage("prepare").components, "socat"})
+COMPONENTS_FOR_ANY_HOST = frozenset({*tasks.get_stage("prepare").components, "socat"})
 """The components that a host outside the cluster may get. They grant no access, and do not make the host a member."""
 
-Put = Callable[[Path, str], None]
+CopyToHost = Callable[[Path, str], None]
 """A function that copies a local file to a path on the host, where root will own it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Done:
+class AppliedComponents:
     """The result of applying components to a host."""
 
     results: tuple[Result, ...] = ()
@@ -73,7 +73,7 @@ class Done:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Part:
+class ApplyOptions:
     """Selects which of the components' resources a task applies, and how their services start."""
 
     shared: bool | None = None
@@ -120,7 +120,7 @@ class Request:
     components: Sequence[str]
     mode: Mode
     step_timeout: int
-    part: Part = Part()
+    part: ApplyOptions = ApplyOptions()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -132,9 +132,9 @@ class HostComponents:
     name: str
     """The host's name in the cluster, which may differ from its name in Ansible."""
     execute: Execute
-    put: Put
+    put: CopyToHost
 
-    def apply(self, request: Request) -> Done:
+    def apply(self, request: Request) -> AppliedComponents:
         """Apply components to a host of the cluster. If the record has a new revision, deliver that revision too.
 
         If another playbook or mesosctl command has changed the record since the survey, the safety checks are repeated
@@ -144,7 +144,7 @@ class HostComponents:
         host = admission.cluster.host(self.name)
         # The record is delivered together with the component that makes a host a member of the cluster.
         # `record.configures` tells whether the request includes that component.
-        gets_record = record.configures(request.components) and self._may_get_record(admission, host)
+        gets_record = record.makes_hosts_members(request.components) and self._may_get_record(admission, host)
         if gets_record and request.mode.write and not _cache_next_record(admission):
             # This machine's copy of the record has changed since the survey, so repeat the checks and start over.
             self.gate.get_admission(instead_of=admission)
@@ -162,18 +162,20 @@ class HostComponents:
         resources += _collect_resources(request.components, cluster, self.name, facts)
 
         if request.part.start and "mesos_agent_service" in request.components:
-            request = replace(request, part=replace(request.part, start=self._may_start(admission, host, facts)))
+            request = replace(request, part=replace(request.part, start=self._may_start_agent(admission, host, facts)))
 
-        applied = self._run(request, cluster, facts, package_removals.allow_predicted_removals(resources, facts))
+        applied = self._apply_resources(
+            request, cluster, facts, package_removals.allow_predicted_removals(resources, facts)
+        )
         self._remember_updated_master(request, admission, host, facts)
         return applied
 
-    def remove_lost_roles(self, request: Request) -> Done:
+    def remove_lost_roles(self, request: Request) -> AppliedComponents:
         """Remove the services of the cluster roles (master, agent, and so on) that a host no longer has."""
         host = self.gate.get_admission().cluster.host(self.name)
         return self.apply(replace(request, components=list_removal_modules(host)))
 
-    def clean_up(self, request: Request, former_member: Host) -> Done:
+    def clean_up(self, request: Request, former_member: Host) -> AppliedComponents:
         """Apply the components that remove the cluster's services from a host that has left the cluster.
 
         If the request lists no components, all of the cluster's services are removed.
@@ -184,9 +186,9 @@ class HostComponents:
 
         names = request.components or list_removal_modules(former_member)
         resources = _collect_resources(names, cluster, former_member.name, facts)
-        return self._run(request, cluster, facts, resources)
+        return self._apply_resources(request, cluster, facts, resources)
 
-    def apply_outside(self, request: Request, cluster: Cluster) -> Done:
+    def apply_outside(self, request: Request, cluster: Cluster) -> AppliedComponents:
         """Run the safety checks for a host that is not a member, and then apply the requested components to it.
 
         The components must be among `COMPONENTS_FOR_ANY_HOST`. `cluster` lists the host without any role, only so that
@@ -204,11 +206,13 @@ class HostComponents:
             refuse(identity.find_refusals(cluster, survey.facts, accepted))
             refuse(safety_checks.run_checks(checks, survey), accepted)
         if "proxy" in request.components:
-            self.gate.memory.once("trial of the proxy", lambda: self._try_proxy(survey))
+            self.gate.memory.once("trial of the proxy", lambda: self._test_proxy(survey))
 
-        return self._run(request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts))
+        return self._apply_resources(
+            request, cluster, facts, _collect_resources(request.components, cluster, host.name, facts)
+        )
 
-    def _try_proxy(self, survey: SurveyedRun) -> bool:
+    def _test_proxy(self, survey: SurveyedRun) -> bool:
         """Test the proxy from this host, and raise MesosctlError if the test fails.
 
         The caller uses `RunMemory.once`, so that only one host makes the test. Otherwise a wrong password would be
@@ -218,7 +222,7 @@ class HostComponents:
         context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
         with advice_for_ansible():
-            proxy_gate.try_changed_settings(context)
+            proxy_gate.check_changed_proxy_settings(context)
         proxy.print_proxy_warnings(context, overrides=False)
         return True
 
@@ -287,7 +291,7 @@ class HostComponents:
 
         return self.gate.memory.within(admission.id).once("host keys", read)
 
-    def _may_start(self, admission: Admission, host: Host, facts: Facts) -> bool:
+    def _may_start_agent(self, admission: Admission, host: Host, facts: Facts) -> bool:
         """Return whether the host's Mesos agent may be started, and warn if not.
 
         A new agent that has its own credential can only register with masters that know this credential. The playbook
@@ -322,7 +326,9 @@ class HostComponents:
         if request.mode.write and "mesos_master_service" in request.components:
             agent_logins.mark_master_updated(admission.cluster, host, facts)
 
-    def _run(self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]) -> Done:
+    def _apply_resources(
+        self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]
+    ) -> AppliedComponents:
         """Run the shell script that applies the declared resources on the host, and return its results.
 
         A real run also uploads missing archives first, locks the host while the script runs, and writes to the audit
@@ -349,17 +355,17 @@ class HostComponents:
             reader = program.run(self.execute)
         except MesosctlError as error:
             if write:
-                self._audit(cluster, (), getattr(error, "cause", "refused"))
+                self._write_audit_log(cluster, (), getattr(error, "cause", "refused"))
             raise
 
         results = tuple(reader.results.values())
         if write:
-            self._audit(cluster, [result.resource for result in results if result.status is Status.CHANGED])
+            self._write_audit_log(cluster, [result.resource for result in results if result.status is Status.CHANGED])
         for note in reader.notes:
             self.gate.warn(note)
-        return Done(results=results, member=rolling.read_member_state(reader))
+        return AppliedComponents(results=results, member=rolling.read_member_state(reader))
 
-    def _audit(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
+    def _write_audit_log(self, cluster: Cluster, changed: Sequence[str], failure: str = "") -> None:
         """Write this task's changes or failure to the audit log.
 
         A task that changed nothing is logged only if the playbook has logged nothing yet.

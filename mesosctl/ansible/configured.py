@@ -15,7 +15,7 @@ PASSWORD_PLACEHOLDER = "asked for"
 
 
 def login_options(action: ActionBase) -> dict[str, str]:
-    """Return the options that have a value, keyed by their names in `mesosctl.ansible.logins.VARIABLES`."""
+    """Return the options that have a value, keyed by their names in `mesosctl.ansible.logins.VARIABLES_BY_OPTION`."""
     options = internals.get_ssh_options(("remote_user", "port", "private_key_file", *SSH_ARGUMENT_OPTIONS))
     keywords = internals.get_task_keywords(action, ("connection", "remote_user", "port", "become_method"))
 

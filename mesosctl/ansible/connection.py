@@ -89,11 +89,11 @@ class BorrowedConnection:
             # program forever.
             connection.set_option("pipelining", True)
 
-        with _DATA_HIDDEN:
+        with _LOG_FILTER:
             return internals.run_command(self._action, "sh -s", stdin=program.encode())
 
 
-class _DataHidden:
+class _LogFilter:
     """A context manager that drops Ansible's verbose and debug messages, except the messages about logging in.
 
     The filter is active as long as any thread is inside the `with` block. It changes Ansible's `Display`, which is a
@@ -125,4 +125,4 @@ def _is_about_the_login(message: object) -> bool:
     return isinstance(message, str) and message.startswith(LOGIN_LOG_PREFIXES)
 
 
-_DATA_HIDDEN = _DataHidden()
+_LOG_FILTER = _LogFilter()

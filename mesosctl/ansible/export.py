@@ -18,7 +18,7 @@ from mesosctl.ansible.configured import login_options
 from mesosctl.ansible.failures import as_task_failure
 from mesosctl.ansible.playbook import Playbook
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory.exported import HEAD, require_lost_hosts
+from mesosctl.inventory.exported import EXPORT_HEADER, refuse_dropping_lost_hosts
 
 
 class ActionModule(internals.ConnectionlessAction):
@@ -35,14 +35,14 @@ class ActionModule(internals.ConnectionlessAction):
         path = Path(arguments["path"])
         with as_task_failure():
             exported = self._render_inventory(task_vars or {}, path)
-            changed = self._write(path, HEAD + exported.text)
+            changed = self._write(path, EXPORT_HEADER + exported.text)
 
         warnings = list(exported.warnings)
         if changed and (names := portable.list_secret_variables(exported.text)):
             warnings.append(f"{path} refers to its secrets. Before you use it, export {', '.join(names)}")
         return {**result, "changed": changed, "path": str(path), "warnings": warnings}
 
-    def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.Exported:
+    def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.ExportedInventory:
         """Return the text of the inventory that will be written to `path`, and any warnings about the export."""
         # The last argument is the path of a mesosctl inventory. An empty path means that the settings come from
         # Ansible's variables.
@@ -54,7 +54,7 @@ class ActionModule(internals.ConnectionlessAction):
         if members and variables.SETTINGS not in task_vars:
             playbook = Playbook(self, playbook.variables_of(members[0]), "")
 
-        return variables.as_inventory(
+        return variables.export_inventory(
             playbook.load_settings(),
             playbook.groups,
             task_vars["hostvars"],
@@ -66,17 +66,17 @@ class ActionModule(internals.ConnectionlessAction):
     def _write(self, path: Path, text: str) -> bool:
         """Write the file unless the task is in check mode, and return whether its old content differs from `text`.
 
-        Raises MesosctlError in two cases. The first is an existing file that does not begin with `HEAD`, the comment
-        that marks an exported inventory. The second is an existing file that lists a host under `lost_hosts`, while
-        `text` does not. Such a host was removed from the cluster by force, and must stay blocked.
+        Raises MesosctlError in two cases. The first is an existing file that does not begin with `EXPORT_HEADER`, the
+        comment that marks an exported inventory. The second is an existing file that lists a host under `lost_hosts`,
+        while `text` does not. Such a host was removed from the cluster by force, and must stay blocked.
         """
         try:
             old_text = path.read_text() if path.exists() else ""
-            if old_text and not old_text.startswith(HEAD):
+            if old_text and not old_text.startswith(EXPORT_HEADER):
                 raise MesosctlError(
                     "the file was not written by this playbook, so it was left unchanged", where=str(path)
                 )
-            require_lost_hosts(path, old_text, text)
+            refuse_dropping_lost_hosts(path, old_text, text)
 
             if text != old_text and not internals.is_check_mode(self):
                 path.write_text(text)

@@ -121,7 +121,7 @@ class Gate:
             limit=Limit(hosts=tuple(hosts), stages=None),
             action=ACTION,
             options=Options(parallel=self.parallel),
-            events=_Warnings(self.warn),
+            events=_EventsAsWarnings(self.warn),
             accepted=Accepted(self.accepted),
             connect=self.connect,
         )
@@ -219,7 +219,7 @@ def _refuse_what_needs_bootstrap(context: ClusterReader, survey: SurveyedRun, fo
     """Raise RefusedError if the run includes a change that `bootstrap` can make safely, but a playbook cannot."""
     refuse(beyond_the_roles.find_refusals(context, survey), context.accepted)
     refuse(_check_former_agents(context, former), context.accepted)
-    may_upgrade_hosts = implicit.is_possible(context)
+    may_upgrade_hosts = implicit.may_be_due(context)
     if may_upgrade_hosts:
         # Refuse to upgrade the software and switch to a newer edition of the default settings in the same run. A
         # rollback of the upgrade could not undo the switch.
@@ -373,7 +373,7 @@ class _PlaybookRefusal(SafetyRefusal):
         return f"add -e {ACCEPT}={refusal.id} to `ansible-playbook`"
 
 
-class _Warnings(Events):
+class _EventsAsWarnings(Events):
     """Reports mesosctl's messages as Ansible's warnings, which are the only way for a task to print something.
 
     The labels `warning:` and `note:` are removed, because Ansible adds its own.

@@ -16,10 +16,10 @@ from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import ClusterReader
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 
-PREFERRED = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
+PREFERRED_KEY_TYPES = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
 """The key types, in the order in which mesosctl's own SSH client asks for them.
 
 This module uses the same order, so that it picks the key that `mesosctl hosts trust` would store later.
@@ -55,7 +55,7 @@ def _pick_preferred_key(answer: PrintedValues) -> str:
     none.
     """
     keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
-    return next((keys[kind] for kind in PREFERRED if kind in keys), "")
+    return next((keys[kind] for kind in PREFERRED_KEY_TYPES if kind in keys), "")
 
 
 def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
@@ -66,25 +66,25 @@ def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execut
     """
     known_hosts_lines: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):
-        known_hosts_lines = _ask(PRINT_KNOWN_HOSTS, execute).pairs("known")
+        known_hosts_lines = _run_script(PRINT_KNOWN_HOSTS, execute).pairs("known")
 
     def keys_of(host: Host) -> tuple[str, ...]:
         if key := read_keys.get(host.name):
             return (key,)
-        return tuple(key for names, key in known_hosts_lines if {host.name, host.address} & _without_ports(names))
+        return tuple(key for names, key in known_hosts_lines if {host.name, host.address} & _parse_host_names(names))
 
     hosts = tuple(host if host.host_keys else replace(host, host_keys=keys_of(host)) for host in cluster.hosts)
     return replace(cluster, hosts=hosts)
 
 
-def _without_ports(names: str) -> set[str]:
+def _parse_host_names(names: str) -> set[str]:
     """Return the names in the first field of a known_hosts line, which is `a,b` or `[a]:2222,[b]:2222`."""
     return {name.removeprefix("[").partition("]")[0] for name in names.split(",")}
 
 
-def _ask(body: str, execute: Execute) -> PrintedValues:
+def _run_script(body: str, execute: Execute) -> PrintedValues:
     """Run shell code on a host, and return the values that it prints."""
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
-    execute(assemble([TELL, body], nonce=nonce, write=False), answer.add_line)
+    execute(assemble_program([TELL, body], nonce=nonce, write=False), answer.add_line)
     return answer

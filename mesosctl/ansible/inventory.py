@@ -17,7 +17,7 @@ from typing import Any
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Secret
-from mesosctl.model.known_hosts import known_name
+from mesosctl.model.known_hosts import format_known_hosts_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.settings.references import resolve_path
@@ -111,7 +111,7 @@ class AnsibleInventory:
             endpoint: SshEndpoint | None = self._endpoints.resolve(host)
             # Go from the host back through each of its bastions.
             while endpoint:
-                name, stored = known_name(endpoint.address, endpoint.port), trusted.look_up(endpoint)
+                name, stored = format_known_hosts_name(endpoint.address, endpoint.port), trusted.look_up(endpoint)
                 if endpoint.host_key_alias:
                     name += f",{endpoint.host_key_alias.lower()}"
                 lines |= dict.fromkeys(f"{name} {key.text}\n" for key in stored.keys)

@@ -23,7 +23,7 @@ from mesosctl.settings import formats
 from mesosctl.settings.kinds import Wrong
 from mesosctl.transport.ssh_config import SshConfiguration
 
-VARIABLES = {
+VARIABLES_BY_OPTION = {
     "connection": ("ansible_connection",),
     "host": ("ansible_ssh_host", "ansible_host"),
     "remote_user": ("ansible_ssh_user", "ansible_user"),
@@ -43,7 +43,7 @@ SSH_CONNECTION_PLUGINS = ("ssh", "smart", "paramiko", "paramiko_ssh")
 
 SSH_FLAGS = "46AaCfGgKkMNnqsTtVvXxYyB:b:c:D:E:e:F:I:i:J:L:l:m:O:o:P:p:Q:R:S:W:w:"
 """The flags of ssh(1), in the notation of getopt."""
-KEYWORDS = {"-l": "user", "-p": "port", "-i": "identityfile", "-J": "proxyjump"}
+KEYWORDS_BY_FLAG = {"-l": "user", "-p": "port", "-i": "identityfile", "-J": "proxyjump"}
 """For each of these flags of ssh, the keyword of ssh_config(5) that has the same meaning."""
 
 
@@ -62,7 +62,7 @@ class Login:
 
     def option(self, name: str) -> str:
         """Return the value of one of Ansible's options for this host, or "" if it has none."""
-        values = (self._get_variable(variable) for variable in VARIABLES[name])
+        values = (self._get_variable(variable) for variable in VARIABLES_BY_OPTION[name])
         return str(next(filter(None, values), self._configured.get(name, "")))
 
     @property
@@ -110,7 +110,7 @@ class Login:
         except Wrong:
             return ""
 
-    def find_obstacle(self, ssh: Mapping[str, Any]) -> str:
+    def explain_login_problem(self, ssh: Mapping[str, Any]) -> str:
         """Return why mesosctl could not log in with the settings `ssh`, and what the user must add.
 
         Return "" if nothing is missing.
@@ -164,7 +164,7 @@ def _parse_ssh_arguments(arguments: str) -> dict[str, str]:
         if flag == "-o" and (option := re.fullmatch(r"\s*(\w+)[\s=]+(.*)", value)):
             parsed.setdefault(option[1].lower(), option[2].strip().removeprefix('"').removesuffix('"'))
         else:
-            parsed.setdefault(KEYWORDS.get(flag, flag), value)
+            parsed.setdefault(KEYWORDS_BY_FLAG.get(flag, flag), value)
     return parsed
 
 

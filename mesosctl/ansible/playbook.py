@@ -103,7 +103,7 @@ class Playbook:
         # pass any member, so that nothing is added. If there are no members either, pass the task's own host.
         host = outsider or next(iter(self._grouped_hosts), self._task_vars["inventory_hostname"])
         declaration = variables.read_declaration(
-            self._settings, self.groups, self._hostvars, host, self._folder, configured=self._login_options
+            self._settings, self.groups, self._hostvars, host, self._inventory_folder, configured=self._login_options
         )
         self.warnings += declaration.warnings
         return resolve_cluster(declaration.cluster)
@@ -163,7 +163,7 @@ class Playbook:
         """
         if not self._inventory:
             document = variables.build_document(self._settings, self.groups, self._hostvars, self._login_options)
-            declaration = json.dumps([str(self._folder), document]).encode()
+            declaration = json.dumps([str(self._inventory_folder), document]).encode()
         elif self._inventory.is_file():
             declaration = os.fsencode(self._inventory.absolute()) + self._inventory.read_bytes()
         else:
@@ -172,7 +172,7 @@ class Playbook:
         return open_run_memory().within(hashlib.sha256(declaration).hexdigest())
 
     @property
-    def _folder(self) -> Path:
+    def _inventory_folder(self) -> Path:
         return Path(self._task_vars.get("inventory_dir") or Path.cwd())
 
     @cached_property
@@ -252,26 +252,26 @@ class Playbook:
         # which the host is declared.
         is_present = cluster.has_host(host.name) and cluster.host(host.name).entry == host.entry
         if is_present:
-            return self._members.get(host.name)
-        return self._outsiders.get(host.entry) or self._outsiders.get(host.name)
+            return self._member_ansible_names.get(host.name)
+        return self._outsider_ansible_names.get(host.entry) or self._outsider_ansible_names.get(host.name)
 
     def variables_of(self, name: str) -> Mapping[str, Any]:
         """Return the variables that this task would have on a host. Unlike `hostvars`, they include the play's."""
         return internals.get_task_variables(self._action, name)
 
     @cached_property
-    def _members(self) -> Mapping[str, str]:
+    def _member_ansible_names(self) -> Mapping[str, str]:
         """Ansible's name for each member, by its name in the cluster."""
         return {self.name_in_cluster(name): name for name in self._all_hosts if self.is_member(name)}
 
     @cached_property
-    def _outsiders(self) -> Mapping[str, str]:
+    def _outsider_ansible_names(self) -> Mapping[str, str]:
         """Ansible's name for each host outside the cluster. `ansible_name` looks for former members here.
 
         Each host has two keys: the name and the address that it would have had as a member.
         """
         ansible_names = {}
-        for name in set(self._all_hosts) - set(self._members.values()):
+        for name in set(self._all_hosts) - set(self._member_ansible_names.values()):
             ansible_names[self.name_in_cluster(name)] = name
             with suppress(*UNDEFINED_VARIABLE_ERRORS):
                 ansible_names[variables.host_address(name, self._hostvars[name])] = name

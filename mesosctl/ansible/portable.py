@@ -25,7 +25,7 @@ PASSWORDS = {"password": "password", "sudo_password": "become_pass"}
 """For each password key in a host's `ssh` section, the name of Ansible's corresponding option."""
 
 
-def refer_to_secrets(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
+def replace_secrets_with_references(document: Document, paths: Iterable[KeyPath], proxy: Proxy) -> None:
     """Replace the secrets in the document with references to environment variables, in place.
 
     `paths` has the keys that lead to each secret, such as `("proxy", "password")`. `proxy` has the document's parsed

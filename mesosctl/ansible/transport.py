@@ -37,13 +37,13 @@ class AnsibleTransport:
 
         Ansible keeps the current task in a context variable, and a new thread does not inherit that variable.
         """
-        self._one_at_a_time = threading.Lock()
+        self._setup_lock = threading.Lock()
         """Held while a connection is set up, because Ansible's templates and plugin loaders are not thread-safe."""
         self._opened: list[_Connection] = []
 
     def connect(self, host: Host) -> Connection:
         """Return a connection to a host. Raises TransportError if the host is unknown or has invalid settings."""
-        with self._one_at_a_time:
+        with self._setup_lock:
             context = self._task_context.copy()
             try:
                 # Ansible's errors about templates quote the values of variables, and a value may be a secret.

@@ -30,7 +30,7 @@ from mesosctl.model.report import HostFailure
 from mesosctl.resources.types import Service
 from mesosctl.tasks.status import majority
 
-Look = Mapping[str, Any]
+HostState = Mapping[str, Any]
 """The state of the service on one host, with these keys:
 
 - `host`: the host's name in Ansible.
@@ -67,18 +67,18 @@ class ActionModule(internals.ConnectionlessAction):
 
             is_check_mode = internals.is_check_mode(self)
             service_hosts: Sequence[str] = ()
-            other_states: Sequence[Look] = ()
+            other_states: Sequence[HostState] = ()
             if any(state["pending"] for state in states) and not is_check_mode:
-                service_hosts, other_states = _look_at_other_members(
+                service_hosts, other_states = _query_other_members(
                     Playbook(self, task_vars, arguments["inventory"]), stage, states
                 )
             turns = plan_turns(states, stage.name, service_hosts, other_states, check=is_check_mode)
         return {**result, "changed": False, "turns": turns}
 
 
-def _look_at_other_members(
-    playbook: Playbook, stage: tasks.Stage, states: Sequence[Look]
-) -> tuple[list[str], list[Look]]:
+def _query_other_members(
+    playbook: Playbook, stage: tasks.Stage, states: Sequence[HostState]
+) -> tuple[list[str], list[HostState]]:
     """Find all hosts that run a stage's service, and query the hosts that are missing from `states`.
 
     Return Ansible's names of all hosts of the service, and the states of the queried hosts. A host that does not answer
@@ -95,7 +95,7 @@ def _look_at_other_members(
     hosts_with_state = {state["host"] for state in states}
     # For each host that has no state yet, map its name in the cluster to its name in Ansible.
     missing_ansible_names = {host.name: name for name, host in members.items() if name not in hosts_with_state}
-    queried_states: list[Look] = []
+    queried_states: list[HostState] = []
 
     def look_at(host: Host) -> None:
         # `run` holds the connections that are opened below.
@@ -116,10 +116,10 @@ def _look_at_other_members(
 
 
 def plan_turns(
-    states: Sequence[Look],
+    states: Sequence[HostState],
     stage: str,
     service_hosts: Sequence[str] = (),
-    other_states: Sequence[Look] = (),
+    other_states: Sequence[HostState] = (),
     *,
     check: bool = False,
 ) -> list[Turn]:
@@ -156,7 +156,7 @@ def plan_turns(
             fix="run `mesosctl bootstrap`, or the playbook with --limit for one agent at a time",
         )
 
-    return [{"hosts": list(names), "wait": True} for names in rolling.plan_turns(members)]
+    return [{"hosts": list(names), "wait": True} for names in rolling.plan_restart_groups(members)]
 
 
 def _plan_rolling_restart(
@@ -196,7 +196,7 @@ def _plan_rolling_restart(
     return turns
 
 
-def _parse_members(states: Sequence[Look]) -> dict[str, rolling.RollingMember]:
+def _parse_members(states: Sequence[HostState]) -> dict[str, rolling.RollingMember]:
     return {state["host"]: rolling.RollingMember(**state["member"]) for state in states if "member" in state}
 
 

@@ -28,7 +28,7 @@ from mesosctl.ansible.logins import Login
 from mesosctl.errors import InventoryError
 from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
-from mesosctl.model import LISTED_ROLES, NOTHING, DeclaredCluster
+from mesosctl.model import EMPTY_MAPPING, LISTED_ROLES, DeclaredCluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
@@ -54,7 +54,7 @@ KeyPositions = list[tuple[nodes.Mark, KeyPath]]
 
 
 @dataclass(frozen=True, slots=True)
-class Declared:
+class Declaration:
     """A cluster that was read from Ansible's variables, and the warnings about those variables."""
 
     cluster: DeclaredCluster
@@ -62,7 +62,7 @@ class Declared:
 
 
 @dataclass(frozen=True, slots=True)
-class Exported:
+class ExportedInventory:
     """The text of an exported inventory, and warnings about the hosts that mesosctl will be unable to log in to."""
 
     text: str
@@ -107,8 +107,8 @@ def read_declaration(
     host: str,
     folder: Path,
     *,
-    configured: Mapping[str, str] = NOTHING,
-) -> Declared:
+    configured: Mapping[str, str] = EMPTY_MAPPING,
+) -> Declaration:
     """Read and validate the cluster that Ansible's groups and variables declare.
 
     `settings` is the value of `mesosctl_cluster`. `groups` and `variables` are Ansible's `groups` and `hostvars`. If
@@ -130,18 +130,18 @@ def read_declaration(
     warnings = tuple(
         _describe_problem(warning, positions) for warning in loaded.warnings if warning.message != PLAIN_TEXT_WARNING
     )
-    return Declared(loaded.cluster, warnings)
+    return Declaration(loaded.cluster, warnings)
 
 
-def as_inventory(
+def export_inventory(
     settings: object,
     groups: Mapping[str, Sequence[str]],
     variables: Mapping[str, Variables],
     folder: Path,
     *,
     target: Path,
-    configured: Mapping[str, str] = NOTHING,
-) -> Exported:
+    configured: Mapping[str, str] = EMPTY_MAPPING,
+) -> ExportedInventory:
     """Return the text of a mesosctl inventory for the cluster, to be saved in the folder `target`.
 
     The other arguments are the same as for `read_declaration`. Each secret becomes a reference to an environment
@@ -159,13 +159,13 @@ def as_inventory(
     secret_paths = [
         _find_problem_path(warning, positions) for warning in loaded.warnings if warning.message == PLAIN_TEXT_WARNING
     ]
-    portable.refer_to_secrets(document, secret_paths, loaded.cluster.proxy)
+    portable.replace_secrets_with_references(document, secret_paths, loaded.cluster.proxy)
     document = portable.rebase_paths(document, loaded.files, folder.absolute(), target)
 
     members = dict.fromkeys(name for component in _COMPONENTS_WITH_GROUP for name in groups.get(component.group, ()))
     logins = {host_name(name, variables[name]): Login(name, variables[name], configured) for name in members}
     portable.add_logins(document, logins)
-    return Exported(_dump_yaml(document), _describe_login_obstacles(document, logins))
+    return ExportedInventory(_dump_yaml(document), _describe_login_obstacles(document, logins))
 
 
 def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Login]) -> tuple[str, ...]:
@@ -175,7 +175,7 @@ def _describe_login_obstacles(document: dict[str, Any], logins: Mapping[str, Log
     """
     hosts_by_obstacle: dict[str, list[str]] = {}
     for name, login in logins.items():
-        if obstacle := login.find_obstacle((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
+        if obstacle := login.explain_login_problem((document.get("ssh") or {}) | document["hosts"][name]["ssh"]):
             hosts_by_obstacle.setdefault(obstacle, []).append(name)
     return tuple(f"{list_some(names, 'hosts')}: {obstacle}" for obstacle, names in hosts_by_obstacle.items())
 

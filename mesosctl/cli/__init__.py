@@ -115,7 +115,7 @@ the command's own help, so that `--help` need not import the module. A test chec
 """
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
-EVERYDAY = {
+EVERYDAY_COMMANDS = {
     "Set up a cluster": ("bootstrap", "proxy", "start-cluster"),
     "Run apps": ("app", "job", "secret"),
     "Look after it": ("status", "doctor", "plan", "verify"),
@@ -133,7 +133,7 @@ HINTS = {
 }
 """Words that are not commands, but could mean several. A user who types such a word is shown the explanation."""
 
-DESTRUCTIVE = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
+DESTRUCTIVE_COMMANDS = ("reset", "destroy", "kill", "revoke", "down", "remove", "replace", "purge", "reboot")
 """The commands and subcommands that are never suggested as the correction of a typo."""
 
 
@@ -165,7 +165,7 @@ class LazyGroup(click.Group):
             import difflib
 
             close_matches = difflib.get_close_matches(args[0], COMMANDS, n=1)
-            has_safe_match = close_matches and close_matches[0] not in DESTRUCTIVE
+            has_safe_match = close_matches and close_matches[0] not in DESTRUCTIVE_COMMANDS
             hint = f"; did you mean {close_matches[0]}?" if has_safe_match else ""
             ctx.fail(f"there is no command {args[0]}{hint}")
 
@@ -193,7 +193,7 @@ class LazyGroup(click.Group):
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the list of commands for the help: the everyday ones, or all of them for `--help-all`."""
         lists_all = ctx.meta.get(HELP_ALL_KEY, False)
-        sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
+        sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY_COMMANDS
         width = max(map(len, COMMANDS))
         help_lines = {name: help_line for name, (_, help_line) in COMMANDS.items()}
         for title, names in sections.items():
@@ -312,10 +312,10 @@ def _suggest_nothing_destructive(error: click.UsageError) -> None:
     If the closest match is destructive, nothing is suggested at all.
     """
     suggestions = getattr(error, "possibilities", None) or []
-    if suggestions and suggestions[0] in DESTRUCTIVE:
+    if suggestions and suggestions[0] in DESTRUCTIVE_COMMANDS:
         suggestions.clear()
     else:
-        suggestions[:] = [name for name in suggestions if name not in DESTRUCTIVE]
+        suggestions[:] = [name for name in suggestions if name not in DESTRUCTIVE_COMMANDS]
 
 
 def _save_traceback(error: Exception) -> str:

@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli.screen import OWES_DOCUMENT, echo, text_hidden_by
+from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, echo, text_hidden_by
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory.find import find_inventory
 from mesosctl.support.frozen import frozen
@@ -97,7 +97,7 @@ def _remember_output(ctx: click.Context, param: click.Parameter, output: str) ->
     This is click's callback for --output.
     """
     if output != "text":
-        ctx.meta[OWES_DOCUMENT] = ctx
+        ctx.meta[PENDING_DOCUMENT_KEY] = ctx
     return output
 
 
@@ -130,7 +130,7 @@ dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change; exits with 2 if anything would."
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
-needless_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
+ignored_yes_option = click.option("-y", "--yes", is_flag=True, expose_value=False, hidden=True)
 """A hidden --yes that has no effect, for commands that change a cluster without asking.
 
 It lets a script pass --yes to every command, without knowing which commands ask.

@@ -21,12 +21,12 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import output_option
-from mesosctl.cli.screen import OWES_DOCUMENT, Fields, render, text_aside
+from mesosctl.cli.screen import PENDING_DOCUMENT_KEY, Fields, render, text_to_stderr
 from mesosctl.errors import ExitCode, MesosctlError
 
 _ACTION_KEY = "mesosctl.action"
 """The key in click's `meta` for the value of the field `action`. It is set only if the document was requested."""
-RESULTS = {
+RESULTS_BY_EXIT_CODE = {
     ExitCode.OK: "ok",
     ExitCode.CHANGES_PENDING: "pending",
     ExitCode.REFUSED: "refused",
@@ -53,10 +53,10 @@ def with_output_document(action: str) -> Callable[[Callable[..., ExitCode]], Cal
             if output == "text":
                 return run_with_text(**arguments)
             context = click.get_current_context()
-            context.meta.update({OWES_DOCUMENT: context, _ACTION_KEY: action})
+            context.meta.update({PENDING_DOCUMENT_KEY: context, _ACTION_KEY: action})
             # `text_to_stderr` keeps standard output free for the document. `dict` is passed as a function that returns
             # no extra fields.
-            with text_aside(), reporting_errors(dict):
+            with text_to_stderr(), reporting_errors(dict):
                 return conclude(run_with_text(**arguments), dict)
 
         return command if has_output_option else output_option(command)
@@ -107,7 +107,7 @@ def print_error_document(error: MesosctlError) -> None:
 
 def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlError | None) -> None:
     """Print the envelope and the command's fields, if a document was requested and has not been printed yet."""
-    command_context = click.get_current_context().meta.get(OWES_DOCUMENT)
+    command_context = click.get_current_context().meta.get(PENDING_DOCUMENT_KEY)
     if not command_context:
         return
 
@@ -115,7 +115,7 @@ def _print_once(code: ExitCode, fields: Callable[[], Fields], error: MesosctlErr
     envelope = {
         "action": command_context.meta.get(_ACTION_KEY) or command_context.command_path.partition(" ")[2],
         "dry_run": command_context.params.get("dry_run", command_context.info_name == "plan"),
-        "result": RESULTS.get(code, "failed"),
+        "result": RESULTS_BY_EXIT_CODE.get(code, "failed"),
         "error": _make_error_fields(error) if error else None,
     }
     # The program that reads our output may have exited. Ignore that, so that the exit code still reports the result.

@@ -35,7 +35,7 @@ def is_attended() -> bool:
 
 
 @contextmanager
-def pausing(pause: Pause) -> Iterator[None]:
+def pause_during_prompts(pause: Pause) -> Iterator[None]:
     """Register a live display's `pause` function for the duration of the `with` block.
 
     `read_secret` then hides the display whenever it prompts.

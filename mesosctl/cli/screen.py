@@ -25,7 +25,7 @@ Result = TypeVar("Result")
 Fields = dict[str, object]
 """The fields of a document. They must not contain a secret that the user has not asked for."""
 
-OWES_DOCUMENT = "mesosctl.owes_document"
+PENDING_DOCUMENT_KEY = "mesosctl.owes_document"
 """A key in click's `meta` that is set while a document has been requested but not yet printed.
 
 Its value is the command's click context.
@@ -46,27 +46,27 @@ class Screen:
     access to that context.
     """
 
-    is_aside = False
+    sends_text_to_stderr = False
     """Whether text goes to standard error."""
     hidden_by = ""
     """"json" or "yaml" if a document in that format is printed instead of the text, and "" if text is shown."""
 
     @property
     def stream(self) -> TextIO:
-        return sys.stderr if self.is_aside or self.hidden_by else sys.stdout
+        return sys.stderr if self.sends_text_to_stderr or self.hidden_by else sys.stdout
 
 
 screen = Screen()
 
 
 @contextmanager
-def text_aside() -> Iterator[None]:
+def text_to_stderr() -> Iterator[None]:
     """Send all text to standard error while the `with` block runs."""
-    before, screen.is_aside = screen.is_aside, True
+    before, screen.sends_text_to_stderr = screen.sends_text_to_stderr, True
     try:
         yield
     finally:
-        screen.is_aside = before
+        screen.sends_text_to_stderr = before
 
 
 @contextmanager
@@ -190,7 +190,7 @@ def render(
 
     content = document(result)
     if context := click.get_current_context(silent=True):
-        context.meta.pop(OWES_DOCUMENT, None)
+        context.meta.pop(PENDING_DOCUMENT_KEY, None)
 
     if output == "yaml":
         separator = "---\n" if is_one_of_many else ""

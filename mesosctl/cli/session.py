@@ -193,10 +193,10 @@ class Session(Events):
         With `only_if_behind`, the servers are asked at most once in a session, and only if this machine's cache visibly
         lacks something.
         """
-        from mesosctl.inspection.catch_up import catch_up, is_behind
+        from mesosctl.inspection.catch_up import catch_up, is_cache_incomplete
 
         self._ensure_own_state_folder()
-        if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
+        if only_if_behind and (self._has_caught_up or not is_cache_incomplete(self.cluster)):
             return None
 
         self._has_caught_up = True
@@ -262,7 +262,7 @@ class Session(Events):
             except KeyboardInterrupt:
                 run.report.interrupted = True
 
-    def look_at_certificates(self) -> None:
+    def record_expiry_dates(self) -> None:
         """Read when the hosts' certificates expire, for the warning that is printed when the command ends.
 
         `run` does this by itself, so only commands that do not call `run` need this method.

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import DeclaredCluster, Host, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OBTAIN, OPERATOR, agent_principal
+from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE, OPERATOR, agent_principal
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport.http import Login
 
@@ -54,7 +54,8 @@ def require_vault(cluster: DeclaredCluster) -> None:
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
             f"this machine does not have the certificates and passwords of {cluster.name}",
-            fix=f"`mesosctl status` reads them from the masters over SSH, or says why it cannot. Otherwise {OBTAIN}. "
+            fix="`mesosctl status` reads them from the masters over SSH, or says why it cannot. "
+            f"Otherwise {OBTAIN_SECRETS_ADVICE}. "
             "In a new cluster, `mesosctl bootstrap` creates them",
         )
 
@@ -69,10 +70,10 @@ def build_connection_advice(cluster: DeclaredCluster) -> dict[str, str]:
     # stored address may be outdated.
     has_discovered_addresses = any(host.place for host in cluster.hosts)
     address_advice = {"refused": address_hint} if has_discovered_addresses else {}
-    return address_advice | _advice_on_security(cluster)
+    return address_advice | _build_security_advice(cluster)
 
 
-def _advice_on_security(cluster: DeclaredCluster) -> dict[str, str]:
+def _build_security_advice(cluster: DeclaredCluster) -> dict[str, str]:
     if cluster.secure is True:
         return {
             "certificate": "if the cluster's secrets were rotated, this machine is out of date; run: mesosctl status"
@@ -118,7 +119,7 @@ def find_agent_login(cluster: DeclaredCluster, agent_url: str) -> Login | None:
     vault, target = cluster.vault, urlsplit(agent_url)
     if vault and not cluster.moving and target.port == cluster.mesos.agent.port:
         for host in cluster.with_role(Role.AGENT):
-            if target.hostname in [alias.lower() for alias in host.aliases] and vault.is_confined(host.name):
+            if target.hostname in [alias.lower() for alias in host.aliases] and vault.was_never_server(host.name):
                 # During a rotation there are several passwords, and the first is the one in use.
                 current_password = vault.derive_passwords(agent_principal(host.name))[0]
                 return Login(OPERATOR, current_password)

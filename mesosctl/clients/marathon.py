@@ -203,23 +203,23 @@ class MarathonClient:
 
         Return None if the server is Apache Marathon, or comes from a mesosctl release before 0.4.
         """
-        return self._get_if_served(AppOverview, "/v2/overview", id)
+        return self._get_if_supported(AppOverview, "/v2/overview", id)
 
     def ports(self, id: str) -> Sequence[ports.AppPort]:
         """Return the ports of an app or a pod.
 
         The result is empty if the server is Apache Marathon, or comes from a mesosctl release before 0.5.
         """
-        port_list = self._get_if_served(ports.PortList, ports.PATH, id)
+        port_list = self._get_if_supported(ports.PortList, ports.PATH, id)
         return port_list.ports if port_list else ()
 
     def routes(self, id: str) -> RoutesAnswer | None:
         """Return the rules by which the cluster's HAProxy serves an app, or None if this Marathon has no such rules."""
-        return self._get_if_served(RoutesAnswer, "/v2/ingress", id)
+        return self._get_if_supported(RoutesAnswer, "/v2/ingress", id)
 
     def names(self, id: str) -> NameListAnswer | None:
         """Return the DNS names of an app, or None if this Marathon does not support them."""
-        return self._get_if_served(NameListAnswer, "/v2/names", id)
+        return self._get_if_supported(NameListAnswer, "/v2/names", id)
 
     def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
         """Ask whether Marathon would accept a change, and what the consequences would be. Nothing is changed.
@@ -337,7 +337,7 @@ class MarathonClient:
     def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
         return decode_answer(self._parse_json(self._send_request("GET", path, query=query)), kind, self.url)
 
-    def _get_if_served(self, kind: type[Struct], path: str, id: str) -> Struct | None:
+    def _get_if_supported(self, kind: type[Struct], path: str, id: str) -> Struct | None:
         """GET a route for one app or pod, or return None if this Marathon does not have the route."""
         try:
             return self._get(kind, path, {"id": id})

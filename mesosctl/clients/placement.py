@@ -65,7 +65,7 @@ def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
     return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
 
 
-def matches(definition: Spec, agent: Agent) -> bool:
+def satisfies_constraints(definition: Spec, agent: Agent) -> bool:
     """Check whether this agent satisfies all of the app's constraints, assuming that the app has no instances yet."""
     return all(
         _allows(constraint, agent.value_of(constraint.fieldName), [])

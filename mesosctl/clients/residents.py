@@ -128,7 +128,7 @@ class Residents:
 
         If the instance has no volumes yet, Marathon creates them now.
         """
-        self._post_step(instance, "hold", {"reason": reason, "seconds": seconds})
+        self._post_action(instance, "hold", {"reason": reason, "seconds": seconds})
 
     def release(self, instance: str, reason: str = "") -> None:
         """End the hold, so that the instance runs again unless it is suspended.
@@ -136,15 +136,15 @@ class Residents:
         If `reason` is given, the hold is ended only if it was made with that reason.
         """
         with suppress(NotFound):
-            self._post_step(instance, "release", {"reason": reason})
+            self._post_action(instance, "release", {"reason": reason})
 
     def rename(self, instance: str, hostname: str) -> None:
         """Set the host name of a held instance's container. The container keeps this name even if it moves."""
-        self._post_step(instance, "rename", {"hostname": hostname})
+        self._post_action(instance, "rename", {"hostname": hostname})
 
     def start_over(self, instance: str, host: str, reason: str) -> None:
         """Give up the instance's volumes on the agent `host`, and give it new volumes. It is held until `release`."""
-        self._post_step(instance, "start-over", {"host": host, "reason": reason})
+        self._post_action(instance, "start-over", {"host": host, "reason": reason})
 
     def note_filled(self, instance: str) -> None:
         """Tell Marathon that the instance's volumes have been filled from a backup.
@@ -152,7 +152,7 @@ class Residents:
         A Marathon from before mesosctl 0.7 does not have this call, and nothing happens.
         """
         with suppress(NotFound):
-            self._post_step(instance, "filled", {})
+            self._post_action(instance, "filled", {})
 
     @contextmanager
     def keep_stopped(self, instance: str, reason: str) -> Iterator[Resident]:
@@ -164,7 +164,7 @@ class Residents:
             yield resident
             # A renewal includes the instance's incarnation. Marathon refuses it if the incarnation has changed, which
             # means that a task has started.
-            self._post_step(instance, "hold", _make_renewal(resident, reason))
+            self._post_action(instance, "hold", _make_renewal(resident, reason))
 
     @contextmanager
     def hold_with_lease(self, instance: str, reason: str) -> Iterator[Resident]:
@@ -176,7 +176,7 @@ class Residents:
         try:
             # Request the hold again before each poll, so that its lease does not expire while the task is stopping.
             resident = self.wait(
-                instance, _is_stopped, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
+                instance, _is_stopped_with_volumes, "stopped", renew=lambda: self.hold(instance, reason, LEASE_SECONDS)
             )
             with self._renew_in_background(resident, reason):
                 yield resident
@@ -199,7 +199,7 @@ class Residents:
         def renew() -> None:
             while not ended.wait(LEASE_SECONDS / _RENEWALS_PER_LEASE):
                 with suppress(MesosctlError):
-                    marathon.request("POST", _step_path(resident.id, "hold"), _make_renewal(resident, reason))
+                    marathon.request("POST", _build_action_path(resident.id, "hold"), _make_renewal(resident, reason))
 
         thread = threading.Thread(target=renew, daemon=True)
         thread.start()
@@ -214,7 +214,7 @@ class Residents:
 
     def move(self, instance: str, host: str = "") -> None:
         """Start a move: ask for spare volumes on the agent `host`, or on any other agent if `host` is empty."""
-        self._post_step(instance, "move", {"host": host})
+        self._post_action(instance, "move", {"host": host})
 
     def switch(self, stopped: Resident) -> None:
         """Start the instance on its spare volumes.
@@ -223,15 +223,15 @@ class Residents:
         then, because the copy may be outdated.
         """
         assert stopped.spare
-        self._post_step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
+        self._post_action(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
 
     def finish(self, instance: str) -> None:
         """Finish a move by releasing the instance's old volumes."""
-        self._post_step(instance, "finish", {})
+        self._post_action(instance, "finish", {})
 
     def cancel(self, instance: str) -> None:
         """Cancel a move, and keep the old volumes. Marathon refuses if a process may already have used the copy."""
-        self._post_step(instance, "cancel", {})
+        self._post_action(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
         """Give up the instance's volumes on the agent with this host name.
@@ -239,7 +239,7 @@ class Residents:
         If the instance has no volumes on another agent, the app gets new, empty volumes.
         """
         with suppress(NotFound):
-            self._post_step(instance, "give-up", {"host": host})
+            self._post_action(instance, "give-up", {"host": host})
 
     # Waiting.
 
@@ -296,10 +296,12 @@ class Residents:
             raise NotFound(f"the instance {instance} was removed meanwhile", fix="run this again")
         return resident
 
-    def _post_step(self, instance: str, name: str, call: dict[str, Any]) -> None:
+    def _post_action(self, instance: str, name: str, call: dict[str, Any]) -> None:
         """Send one action for an instance to Marathon. `name` is the action, such as `hold`, and `call` is the body."""
         try:
-            self._retry_during_election(lambda: self._marathon.request("POST", _step_path(instance, name), call))
+            self._retry_during_election(
+                lambda: self._marathon.request("POST", _build_action_path(instance, name), call)
+            )
         # The client raises `Exists` for any status 409. Here it means a conflict with the instance's current state.
         except Exists as conflict:
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
@@ -315,10 +317,10 @@ class Residents:
 def select_bound_to(residents: Sequence[Resident], hostnames: Collection[str]) -> list[Resident]:
     """Return the instances whose only up-to-date volumes are on one agent. `hostnames` are that agent's names."""
     on_host = [resident for resident in residents if resident.site and resident.site.host in hostnames]
-    return [resident for resident in on_host if not _can_return(resident)]
+    return [resident for resident in on_host if not _can_return_to_original(resident)]
 
 
-def _can_return(resident: Resident) -> bool:
+def _can_return_to_original(resident: Resident) -> bool:
     """Check whether an instance that is being moved can still return to its original volumes.
 
     It can if it has switched to the copy but has never run there. The original volumes are then still up to date.
@@ -326,7 +328,7 @@ def _can_return(resident: Resident) -> bool:
     return resident.awaits_first_start and resident.stopped
 
 
-def _is_stopped(resident: Resident) -> bool:
+def _is_stopped_with_volumes(resident: Resident) -> bool:
     """Check whether the instance has no task, and its volumes exist."""
     return resident.stopped and resident.site is not None
 
@@ -336,5 +338,5 @@ def _make_renewal(resident: Resident, reason: str) -> dict[str, Any]:
     return {"reason": reason, "seconds": LEASE_SECONDS, "incarnation": resident.incarnation}
 
 
-def _step_path(instance: str, name: str) -> str:
+def _build_action_path(instance: str, name: str) -> str:
     return f"{PATH}/{quote(instance)}/{name}"

@@ -25,7 +25,7 @@ Connect = Callable[[str], HttpServer]
 """Connects to the server with this URL."""
 
 AGENT_PORT = 5051
-CHUNK = 65536
+CHUNK_BYTES = 65536
 """The number of bytes that are requested at a time. An agent may return fewer."""
 
 
@@ -110,8 +110,8 @@ class Tail:
         data = b""
         start = size
         while start > 0 and data.count(b"\n") <= lines:
-            start = max(start - CHUNK, 0)
-            data = self._read_range(start, min(start + CHUNK, size)) + data
+            start = max(start - CHUNK_BYTES, 0)
+            data = self._read_range(start, min(start + CHUNK_BYTES, size)) + data
 
         self._offset = start + len(data)
         last_lines = self._split_lines(data)
@@ -123,7 +123,7 @@ class Tail:
             self._path = f"{self._find_sandbox()}/{self._name}"
         lines: list[str] = []
         while True:
-            size, data = self._read(self._offset, CHUNK)
+            size, data = self._read(self._offset, CHUNK_BYTES)
             if size < self._offset:  # the file was truncated or replaced
                 self._offset, self._partial_line = 0, ""
                 continue

@@ -284,7 +284,7 @@ class Trash:
             state = self._request(basic.host, "POST", "/api/v1", {"type": "GET_STATE"})["get_state"]
         except MesosctlError as error:
             return replace(basic, error=error)
-        holders = volume_holders(state)
+        holders = find_executors_by_volume(state)
         return replace(basic, volumes=tuple(replace(item, used_by=holders.get(item.id, ())) for item in basic.volumes))
 
     def _request(self, host: str, method: str, path: str, body: object = None) -> Json:
@@ -293,7 +293,7 @@ class Trash:
             return request_agent_json(server, host, method, path, body)
 
 
-def volume_holders(state: Json) -> dict[str, tuple[str, ...]]:
+def find_executors_by_volume(state: Json) -> dict[str, tuple[str, ...]]:
     """Return the ids of the executors that use each volume, by persistence id, from an agent's GET_STATE response."""
     tasks = state.get("get_tasks", {})
     executors = state.get("get_executors", {}).get("executors", ())

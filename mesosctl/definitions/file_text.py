@@ -4,8 +4,8 @@ Text that was pasted from a web page or a chat often contains no-break or zero-w
 silently change a key, or cause a syntax error that nobody can see. So this module reports the character and its
 position.
 
-`as_it_looks(text)` returns the text as a person sees it, with those characters removed or replaced by ordinary spaces.
-This module parses both versions of the text to tell whether an invisible character matters.
+`normalize_invisible_characters(text)` returns the text as a person sees it, with those characters removed or replaced
+by ordinary spaces. This module parses both versions of the text to tell whether an invisible character matters.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from mesosctl.definitions.documents import parse_documents, warn_about_repeated_keys
 from mesosctl.errors import UsageError
-from mesosctl.support.text import as_it_looks, decode_text, find_invisible_characters
+from mesosctl.support.text import decode_text, find_invisible_characters, normalize_invisible_characters
 
 _MAX_WARNINGS = 10
 """At most this many invisible characters are reported. A pasted file may have one in every line."""
@@ -53,7 +53,7 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
     except UsageError:
         # Parse again without the invisible characters. If that fails too, the file has a real syntax error, and this
         # call raises it. Otherwise the invisible characters were the cause.
-        parse_documents(as_it_looks(text), name)
+        parse_documents(normalize_invisible_characters(text), name)
         raise invisible_error from None
 
     if _looks_different(parsed, text, name):
@@ -64,7 +64,9 @@ def parse_file_content(data: bytes, name: str) -> DefinitionText:
 def _looks_different(parsed: list[Any], text: str, name: str) -> bool:
     """Return whether the invisible characters have changed any keys, types or words in the `parsed` documents."""
     try:
-        return _normalize_appearance(parsed) != _normalize_appearance(parse_documents(as_it_looks(text), name))
+        return _normalize_appearance(parsed) != _normalize_appearance(
+            parse_documents(normalize_invisible_characters(text), name)
+        )
     except UsageError:
         return False
 
@@ -95,4 +97,4 @@ def _normalize_appearance(value: object) -> object:
         return {key: _normalize_appearance(item) for key, item in value.items()}
     if isinstance(value, list):
         return [_normalize_appearance(item) for item in value]
-    return as_it_looks(value).split() if isinstance(value, str) else repr(value)
+    return normalize_invisible_characters(value).split() if isinstance(value, str) else repr(value)

@@ -13,7 +13,7 @@ from typing import BinaryIO, NamedTuple
 
 from mesosctl.errors import UsageError
 from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
-from mesosctl.support.text import as_it_looks, decode_text, detect_utf16, find_invisible_characters
+from mesosctl.support.text import decode_text, detect_utf16, find_invisible_characters, normalize_invisible_characters
 
 _MAX_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
 """The size of the largest input that can be a valid secret.
@@ -91,8 +91,8 @@ def _normalize_value(data: bytes) -> GivenValue:
 
 def _is_printable(line: str) -> bool:
     """Check whether a line has only printable characters, tabs, and invisible characters such as a no-break space."""
-    # `as_it_looks` removes the invisible characters, or replaces them with ordinary spaces.
-    return as_it_looks(line).replace("\t", " ").isprintable()
+    # `normalize_invisible_characters` removes the invisible characters, or replaces them with ordinary spaces.
+    return normalize_invisible_characters(line).replace("\t", " ").isprintable()
 
 
 def _warn_about_file_format(data: bytes, text: str) -> Iterator[str]:

@@ -39,9 +39,9 @@ STOP_SECONDS = 30.0
 """The time that the agent gets to stop its tasks, and that each program gets to exit."""
 POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
-SECRET_KEYS = "secret-keys"
+SECRET_KEYS_FILE = "secret-keys"
 """The name of the key file that Marathon uses to encrypt secrets."""
-EXECUTOR_KEY = "executor.key"
+EXECUTOR_KEY_FILE = "executor.key"
 """The name of the key file that the agent uses to sign its executors' tokens."""
 PORTS = {"master": 5050, "agent": 5051, "marathon": 8080}
 
@@ -258,7 +258,7 @@ def _build_arguments(folder: Path, ports: Mapping[str, int], docker_socket: str)
             "--no-switch_user",
             "--task_log_size=10MB",
             # An executor in a container may run under another uid, so the agent must recognize it by a token.
-            f"--jwt_secret_key={folder}/{EXECUTOR_KEY}",
+            f"--jwt_secret_key={folder}/{EXECUTOR_KEY_FILE}",
             "--authenticate_http_executors",
         ],
         "marathon": [
@@ -272,7 +272,7 @@ def _build_arguments(folder: Path, ports: Mapping[str, int], docker_socket: str)
             "--mesos_role=marathon",
             "--mesos_authentication_principal=marathon",
             "--enable_features=task_killing,maintenance_mode",
-            f"--secret_keys={folder}/{SECRET_KEYS}",
+            f"--secret_keys={folder}/{SECRET_KEYS_FILE}",
         ],
     }
 
@@ -282,7 +282,7 @@ def _spawn(program: str, arguments: list[str], folder: Path) -> int:
 
     The key files that its arguments refer to are created first, if they are missing.
     """
-    for key in (folder / EXECUTOR_KEY, folder / SECRET_KEYS):
+    for key in (folder / EXECUTOR_KEY_FILE, folder / SECRET_KEYS_FILE):
         if not key.exists():
             write_private(key, secrets.token_hex(32))
 

@@ -145,7 +145,7 @@ def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path
     reasons: list[str] = []
     tls = client_tls.create_system_context(cluster.proxy.authorities)
 
-    for message_suffix, proxies in _list_download_routes(cluster, declaration):
+    for message_suffix, proxies in _list_proxy_attempts(cluster, declaration):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
@@ -167,7 +167,7 @@ def _download_tarball(cluster: Cluster, declaration: DeclaredTarball, path: Path
     raise MesosctlError(f"cannot be downloaded: {'; '.join(reasons)}", where=address, fix=fix)
 
 
-def _list_download_routes(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
+def _list_proxy_attempts(cluster: Cluster, declaration: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
     """Return the proxy settings to try for a download, in order.
 
     Each item is a pair of a suffix for error messages, and the proxy URLs by scheme.

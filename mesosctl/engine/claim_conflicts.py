@@ -26,7 +26,7 @@ from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListe
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import format_entries, without_comments
 from mesosctl.resources.types import Directory
-from mesosctl.tasks.safety_checks.claims import Claims, list_bootstrap_claims, unit_paths
+from mesosctl.tasks.safety_checks.claims import Claims, list_bootstrap_claims, list_unit_paths
 
 
 class PortHolder(NamedTuple):
@@ -64,7 +64,7 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
     # The script reports a file as "marked" if it has mesosctl's header. Such a file belongs to mesosctl even if the
     # host's record lacks it.
     own_paths = facts.ownership.paths.union(answer.all("marked"))
-    installed_services = {service for service in claims.units if own_paths.intersection(unit_paths(service))}
+    installed_services = {service for service in claims.units if own_paths.intersection(list_unit_paths(service))}
     holders = _parse_port_holders(answer)
     own_ports = {
         port.number
@@ -89,10 +89,10 @@ def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, 
     """
     recorded = facts.ownership.paths
     paths = [file.path for file in claims.files]
-    # `unit_paths` returns all paths at which a unit or an init script with the service's name could exist.
+    # `list_unit_paths` returns all paths at which a unit or an init script with the service's name could exist.
     for service, unit in claims.units.items():
         if unit not in recorded:
-            paths += unit_paths(service)
+            paths += list_unit_paths(service)
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
 
     for directory in claims.directories:
@@ -124,7 +124,7 @@ def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValu
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
 
     # If mesosctl has not installed a service yet, its new unit would override any existing unit with the same name.
-    service_by_path = {path: name for name in claims.units if name not in installed for path in unit_paths(name)}
+    service_by_path = {path: name for name in claims.units if name not in installed for path in list_unit_paths(name)}
     for file in claims.files:
         # `notify` lists the services that restart when the file changes. The conflict is reported for the first of
         # these services.

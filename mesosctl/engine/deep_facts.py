@@ -17,7 +17,7 @@ from mesosctl.facts import root_login
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.support.addresses import is_address
 from mesosctl.tasks import components, ports
-from mesosctl.tasks.common import is_named_after_foreign_address, proxy_url
+from mesosctl.tasks.common import is_named_after_ssh_only_address, proxy_url
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.packages.balancers import acme_packages
 from mesosctl.tasks.proxy import package_managers
@@ -34,7 +34,7 @@ def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -
     hosts = (host, *(other for other, _ in connections))
     # A host's name may be an address that works only for SSH from this machine, such as a public address. Other hosts
     # never use such a name, so do not test it.
-    names = [peer.name for peer in hosts if not is_named_after_foreign_address(peer)]
+    names = [peer.name for peer in hosts if not is_named_after_ssh_only_address(peer)]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
@@ -75,8 +75,8 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
         "manager_proxy": "; ".join(exports) or ":",
         "proxy_ca": "".join(cluster.proxy.authorities),
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
-        "apt_conf": package_managers.apt_conf(cluster),
-        "dnf_conf": package_managers.dnf_conf(cluster),
+        "apt_conf": package_managers.render_apt_conf(cluster),
+        "dnf_conf": package_managers.render_dnf_conf(cluster),
         # The script always tests the URL in `repositories`. It tests the URL in `without_apt` only if the distribution
         # has no Docker package, because only then does `docker.source: auto` use Docker's repository.
         "repositories": _get_docker_repository(cluster, host, "docker"),

@@ -17,7 +17,7 @@ from mesosctl.transport import TransportError
 KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
-_FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
+_CAUSES_WITH_COMMAND_IN_FIX = (KEEPS_EXITING, "not-installed")
 """The causes whose fix tells the user to run a command. The fix has the placeholder `{command}` for its name."""
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
@@ -143,7 +143,7 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
 def adapt_fix_to_command(command: str, failure: HostFailure) -> HostFailure:
     """Return the failure with a fix that tells the user to run `command`, instead of the default `bootstrap`."""
-    fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _FIXED_BY_INSTALLING}
+    fixes = {cause: fix for cause, _, fix in KNOWN_CAUSES if cause in _CAUSES_WITH_COMMAND_IN_FIX}
     return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 

@@ -42,8 +42,8 @@ from mesosctl.facts import (
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra, mark_not_gathered
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import Lock, assemble, without_comments, without_indentation
-from mesosctl.resources.reader import Awaited, ignore_progress
+from mesosctl.resources.program import Lock, assemble_program, without_comments, without_indentation
+from mesosctl.resources.reader import LockWaitCallback, ignore_progress
 from mesosctl.tasks import ports
 from mesosctl.tasks.common import configuration_directory
 from mesosctl.tasks.components import COMPONENTS
@@ -76,7 +76,7 @@ def gather(
     lock: Lock | None = None,
     deep: bool = False,
     prerequisites: bool = True,
-    awaited: Awaited = ignore_progress,
+    awaited: LockWaitCallback = ignore_progress,
 ) -> Facts:
     """Run the facts program on a host, and return its facts. `execute` runs a shell program on that host.
 
@@ -99,8 +99,8 @@ def gather(
         _build_facts_program(cluster, host, nonce=nonce, lock=lock, deep=deep, prerequisites=prerequisites),
         reader.add_line,
     )
-    if reader.locked:
-        raise make_lock_error(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
+    if reader.lock_failure:
+        raise make_lock_error(host.name, reader.lock_failure, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
         raise make_connection_lost_error(host.name)
 
@@ -137,7 +137,7 @@ def _build_facts_program(
     body = [f"{variables}\n", _load_facts_script(), certificate_expiry.build_certificate_query(cluster)]
     if deep:
         body.append(deep_facts.build_program(cluster, host, prerequisites=prerequisites))
-    return assemble(body, nonce=nonce, write=lock is not None, lock=lock)
+    return assemble_program(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
 @functools.cache
@@ -151,9 +151,9 @@ def _load_facts_script() -> str:
 class FactsReader(PrintedValues):
     """Collects the lines that the facts program prints, and converts them to a `Facts`."""
 
-    def __init__(self, nonce: str, on_lock_wait: Awaited = ignore_progress) -> None:
+    def __init__(self, nonce: str, on_lock_wait: LockWaitCallback = ignore_progress) -> None:
         super().__init__(nonce)
-        self._awaited = on_lock_wait
+        self._on_lock_wait = on_lock_wait
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
         """The host's clock is ahead of this machine's by between `clock` and `clock + clock_uncertainty` seconds.
@@ -162,7 +162,7 @@ class FactsReader(PrintedValues):
         """
 
     @property
-    def locked(self) -> str:
+    def lock_failure(self) -> str:
         """The reason why the host's lock could not be taken. It is "" if the lock was taken, or was not needed."""
         return self.first("lock").partition(" ")[2]
 
@@ -174,7 +174,7 @@ class FactsReader(PrintedValues):
         """
         super().add_line(line)
         if line.startswith(f"{self._prefix}awaited "):
-            self._awaited(self.first("awaited"))
+            self._on_lock_wait(self.first("awaited"))
         if line.startswith(f"{self._prefix}clock "):
             answered_at = time.time()
             self.clock = float(self.first("clock")) - answered_at
@@ -234,7 +234,7 @@ class FactsReader(PrintedValues):
             listeners=tuple(parse_listener(value) for value in self.all("listener"))
             + tuple(_parse_proc_socket(value) for value in self.all("socket")),
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
-            port_probes=dict(parse_knock(value) for value in self.all("knock")),
+            port_probes=dict(parse_port_probe(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
             unoffered_packages=tuple(self.all("unoffered")),
             time_service=self.first("time_service"),
@@ -324,7 +324,7 @@ def _parse_mount(value: str) -> tuple[str, Mount]:
     return directory, Mount(point, frozenset(options.split(",")))
 
 
-def parse_knock(value: str) -> tuple[tuple[str, int], str]:
+def parse_port_probe(value: str) -> tuple[tuple[str, int], str]:
     """Parse the result of an attempt to connect to a port, `ADDRESS PORT RESULT`, into `((address, port), result)`."""
     address, port, result = value.split()
     return (address, int(port)), result

@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 
 from mesosctl.engine.failure_causes import classify_failure, make_connection_lost_error, make_lock_error
 from mesosctl.resources.program import Lock, Mode, compile_program
-from mesosctl.resources.reader import Awaited, Finished, ResultReader, Started, ignore_progress
+from mesosctl.resources.reader import LockWaitCallback, ResultCallback, ResultReader, StartCallback, ignore_progress
 from mesosctl.resources.types import Resource
 
 Execute = Callable[[str, Callable[[str], None]], None]
@@ -36,9 +36,9 @@ class HostProgram:
         lock: Lock | None = None,
         unlock: bool = False,
         dirty: frozenset[str] = frozenset(),
-        started: Started = ignore_progress,
-        finished: Finished = ignore_progress,
-        awaited: Awaited = ignore_progress,
+        started: StartCallback = ignore_progress,
+        finished: ResultCallback = ignore_progress,
+        awaited: LockWaitCallback = ignore_progress,
     ) -> None:
         """Compile the program. Nothing is sent yet.
 

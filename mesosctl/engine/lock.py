@@ -63,7 +63,8 @@ class LocalLock:
         _flock(self._file, fcntl.LOCK_EX, cluster)
         self._file.truncate(0)
         self._file.write(
-            f"{action} by {owner()}, process {os.getpid()}, run {run_id}, since {time.strftime('%H:%M:%S')}\n"
+            f"{action} by {describe_operator()}, process {os.getpid()}, run {run_id}, "
+            f"since {time.strftime('%H:%M:%S')}\n"
         )
         self._file.flush()
 
@@ -176,7 +177,14 @@ def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: 
     # and so must count as another control machine. Otherwise it would take over the host locks of a live run.
     lock_path_hash = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
     machine = f"{_compute_machine_id()}-{os.getuid()}-{lock_path_hash}"
-    return Lock(run=run_id, control_machine=machine, seconds=seconds, owner=owner(), action=action, client=os.getpid())
+    return Lock(
+        run=run_id,
+        control_machine=machine,
+        seconds=seconds,
+        owner=describe_operator(),
+        action=action,
+        client=os.getpid(),
+    )
 
 
 def build_unlock_script(run_id: str) -> str:
@@ -206,7 +214,7 @@ def is_running_here(holder: Holder) -> bool:
     return holder.client != os.getpid()
 
 
-def owner() -> str:
+def describe_operator() -> str:
     """Return the operator as other people see them in locks and logs: `user@machine`."""
     return f"{getpass.getuser()}@{socket.gethostname()}"
 

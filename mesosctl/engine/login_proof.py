@@ -21,12 +21,12 @@ from mesosctl.engine.run import Run
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Host
 from mesosctl.model.report import Status
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Updates
 from mesosctl.transport import TransportError
 
 LOGIN_LOST = "login-lost"
-TIMEOUT = 60.0
+PROGRAM_TIMEOUT = 60.0
 
 
 def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
@@ -73,7 +73,7 @@ def guard_ssh_login(run: Run, host: Host, stage: str, resources: Sequence[Resour
         yield
         return
 
-    _refuse_after_lost_login(run, host, packages)
+    _refuse_if_another_host_lost_login(run, host, packages)
     # The wrapped code appends its results to this list.
     results = run.stage_report(host, stage).results
     package_ids = {item.id for item in packages}
@@ -97,7 +97,7 @@ def _select_package_resources(resources: Sequence[Resource]) -> list[Resource]:
     return [item for item in resources if isinstance(item, Packages | PackageVersions | Updates)]
 
 
-def _refuse_after_lost_login(run: Run, host: Host, packages: Sequence[Resource]) -> None:
+def _refuse_if_another_host_lost_login(run: Run, host: Host, packages: Sequence[Resource]) -> None:
     """Raise TransportError if another host has lost its login, and a dry run shows that packages would change here."""
     broken_host = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
     if broken_host and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
@@ -117,7 +117,11 @@ def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
     try:
         connection = run.transport.connect(host)
         try:
-            connection.run(assemble([], nonce=secrets.token_hex(8), write=False), lambda line: None, timeout=TIMEOUT)
+            connection.run(
+                assemble_program([], nonce=secrets.token_hex(8), write=False),
+                lambda line: None,
+                timeout=PROGRAM_TIMEOUT,
+            )
         finally:
             connection.close()
     except TransportError as error:
@@ -139,7 +143,7 @@ def _test_new_login(run: Run, host: Host, extra_message: str = "") -> None:
 def _run_sshd_self_test(run: Run, host: Host) -> str:
     """Run `sshd -t` over the connection that is still open, and return its error message, or "" if it succeeds."""
     with suppress(TransportError):
-        result = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
+        result = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=PROGRAM_TIMEOUT)
         if result.exit_status:
             return f"\nsshd -t: {result.errors.strip()}"
     return ""

@@ -97,7 +97,7 @@ def split_into_batches(names: Sequence[str]) -> list[Sequence[str]]:
     return [names[start : start + size] for start in range(0, len(names), size)]
 
 
-def plan_turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
+def plan_restart_groups(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
     """Return all hosts, divided into groups that are changed one after the other.
 
     The canary's group comes first, and then the batches. The hosts whose restart stops Mesos tasks come last, each in a

@@ -49,7 +49,7 @@ from mesosctl.model.report import (
     Report,
     ReportListener,
     Result,
-    Silent,
+    SilentListener,
     StageResult,
     Status,
     new_run_id,
@@ -117,7 +117,7 @@ class Run:
         self.report = Report(run_id=lock.on_host.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
 
-        self._listener = SerialListener(listener or Silent())
+        self._listener = SerialListener(listener or SilentListener())
         self._lock = lock
         self._release_locks = release_locks
         self._survey: Run | None = None
@@ -218,7 +218,7 @@ class Run:
         def gather_one(host: Host) -> None:
             execute = partial(self._execute, host)
             # Called if the program has to wait for the lock of another run.
-            on_lock_wait = partial(self._show_awaited_lock, host)
+            on_lock_wait = partial(self._show_lock_wait, host)
 
             try:
                 with self._locking(host, writes=host.name not in unlocked) as lock:
@@ -332,7 +332,7 @@ class Run:
         self._listener.host_finished(host.name, stage, failure)
 
     @contextmanager
-    def waiting(self, host: Host, what: str) -> Iterator[None]:
+    def show_waiting(self, host: Host, what: str) -> Iterator[None]:
         """Show "waiting for WHAT" as the host's activity while the body of the `with` runs."""
         stage = self.report.hosts[host.name].stages[-1].stage
         self._listener.resource_started(host.name, stage, f"waiting for {what}")
@@ -350,7 +350,7 @@ class Run:
         self._connections = survey._connections
         self._started -= survey.report.seconds  # the operator has waited for the survey too
 
-    def continue_with(self, cluster: Cluster) -> None:
+    def replace_cluster(self, cluster: Cluster) -> None:
         """Replace the run's cluster. The new cluster has the same hosts, completed with details from their facts."""
         self.cluster = cluster
         self.hosts = [cluster.host(host.name) for host in self.hosts]
@@ -385,7 +385,7 @@ class Run:
         self.connection(host)
         return self._lock.track_program(host, unlock=unlock)
 
-    def _show_awaited_lock(self, host: Host, holder: str) -> None:
+    def _show_lock_wait(self, host: Host, holder: str) -> None:
         if self._lock:
             with self._listener.turn:
                 self._lock.warn_of_waiting(host, holder)
@@ -482,11 +482,11 @@ class ApplyingRun(Run):
         unlock = unlock and self._release_locks
         results = self.stage_report(host, stage).results
 
-        def started(index: int, wait: str) -> None:
+        def on_started(index: int, wait: str) -> None:
             activity = f"{resources[index].id}: {wait}" if wait else resources[index].id
             self._listener.resource_started(host.name, stage, activity)
 
-        def finished(index: int, result: Result) -> None:
+        def on_finished(index: int, result: Result) -> None:
             results.append(result)
             self._listener.result(host.name, stage, result)
             self._track_services(host, resources[index], result, mode)
@@ -506,9 +506,9 @@ class ApplyingRun(Run):
                 lock=lock,
                 unlock=unlock,
                 dirty=self._pending_restarts.get(host.name, frozenset()),
-                started=started,
-                finished=finished,
-                awaited=partial(self._show_awaited_lock, host),
+                started=on_started,
+                finished=on_finished,
+                awaited=partial(self._show_lock_wait, host),
             )
             try:
                 reader = program.run(partial(self._execute, host))  # sends the program, and waits for its last line
@@ -541,7 +541,7 @@ class ApplyingRun(Run):
             self.connection(host).put(source, path, timeout=self.options.host_timeout)
 
         show_activity = partial(self._listener.resource_started, host.name, stage)
-        upload.send(resources, self.facts.get(host.name), put, show_activity)
+        upload.send_missing_files(resources, self.facts.get(host.name), put, show_activity)
 
     def check_stages(
         self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, services_to_restart: frozenset[str]
@@ -579,7 +579,7 @@ class ApplyingRun(Run):
             self.stage_report(host, stage).seconds += time.monotonic() - started
         return reader, None
 
-    def for_other_hosts(self, hosts: Sequence[Host]) -> ApplyingRun:
+    def make_run_on_other_hosts(self, hosts: Sequence[Host]) -> ApplyingRun:
         """Return a run on other hosts, with the same lock and connections, and a report of its own."""
         other = ApplyingRun(
             self.cluster, self.transport, action=self.report.action, lock=self._lock, hosts=hosts, options=self.options

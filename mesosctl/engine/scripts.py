@@ -15,12 +15,12 @@ from typing import TypeVar
 
 from mesosctl.engine.failure_causes import make_connection_lost_error
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 
 TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
 """The definition of the shell function `tell`.
 
-`$n` is the nonce. `assemble`, which joins pieces of shell code into a program, sets that variable.
+`$n` is the nonce. `assemble_program`, which joins pieces of shell code into a program, sets that variable.
 """
 
 ValueCollector = TypeVar("ValueCollector", bound=PrintedValues)
@@ -50,7 +50,7 @@ def run_query(
     """
     nonce = secrets.token_hex(8)
     answer = make_collector(nonce)
-    execute(assemble([TELL, *scripts], nonce=nonce, write=False), answer.add_line)
+    execute(assemble_program([TELL, *scripts], nonce=nonce, write=False), answer.add_line)
     if not answer.complete:
         raise make_connection_lost_error(host)
     return answer

@@ -53,7 +53,7 @@ class StageRun:
         if foreign_part.resources and (self.mode.write or self.mode.revert):
             main_part = replace(self._select_resources(foreign=False), is_last=False)
             main_part.apply(quorum_role=quorum_role, rolling_role=rolling_role, canary=canary)
-            foreign_part._restart_shared_services()
+            foreign_part._restart_foreign_services()
             return
 
         hosts = self._list_hosts()
@@ -68,7 +68,7 @@ class StageRun:
         else:
             self._apply_at_once(hosts)
 
-    def _restart_shared_services(self) -> None:
+    def _restart_foreign_services(self) -> None:
         """Restart the foreign services in batches. In a dry run, check all hosts at once."""
         # The services restart even when the stage is undone, because removing a setting needs a restart too.
         restarts = replace(self, mode=replace(self.mode, revert=False))
@@ -95,7 +95,7 @@ class StageRun:
 
     def _apply_in_batches(self, hosts: Sequence[Host]) -> None:
         """Apply the stage to a canary and then to batches of hosts, until a restart fails."""
-        states = self._ask_members(hosts)
+        states = self._fetch_service_states(hosts)
 
         # `obstacle` says why a restart would do harm at the moment. Such a host fails without being changed.
         for host in self.run.alive:
@@ -103,7 +103,7 @@ class StageRun:
                 self.run.fail(host, self.name, rolling.make_unsafe_restart_failure(states.pop(host.name).obstacle))
 
         failed_host = ""
-        for names in rolling.plan_turns(states):
+        for names in rolling.plan_restart_groups(states):
             batch = [host for host in self.run.alive if host.name in names]
             # A host whose restart stops its Mesos tasks is alone in its batch.
             ends_tasks = states[names[0]].ends_tasks
@@ -137,8 +137,8 @@ class StageRun:
 
     def _apply_one_at_a_time(self, hosts: Sequence[Host], role: Role, *, needs_quorum: bool) -> None:
         """Restart the members of one service in turn. Once a restart fails, the remaining members stay unchanged."""
-        members = self._ask_members(hosts)
-        members |= self._ask_members_outside_run(role)
+        members = self._fetch_service_states(hosts)
+        members |= self._fetch_states_outside_run(role)
         member_count = len(self.run.cluster.with_role(role))
         hosts_by_name = {host.name: host for host in hosts if self.run.is_alive(host.name)}
 
@@ -166,7 +166,7 @@ class StageRun:
                 members[name] = replace(members[name], mode="")
                 failed_host = failed_host or name
 
-    def _ask_members(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
+    def _fetch_service_states(self, hosts: Sequence[Host]) -> dict[str, rolling.RollingMember]:
         """Return the state of each host's service and whether it would restart, by host name and in the order of
         `hosts`.
 
@@ -183,7 +183,7 @@ class StageRun:
         self.run.on_hosts(self.name, hosts, ask, shown=False)
         return {host.name: members[host.name] for host in hosts if host.name in members}
 
-    def _ask_members_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
+    def _fetch_states_outside_run(self, role: Role) -> dict[str, rolling.RollingMember]:
         """Return the service's state on the hosts that have `role` but are not part of this run.
 
         Those hosts count for the quorum too. A host that cannot be reached is missing from the result, and so counts as

@@ -18,7 +18,9 @@ Put = Callable[[BinaryIO, str], object]
 """A function that writes the content of a file to a path on the host."""
 
 
-def send(resources: Sequence[Resource], facts: Facts | None, put: Put, show_step: Callable[[str], None]) -> None:
+def send_missing_files(
+    resources: Sequence[Resource], facts: Facts | None, put: Put, show_step: Callable[[str], None]
+) -> None:
     """Upload the archives and delivery files that the host lacks, or all of them if `facts` is None.
 
     `show_step` is called with a text about the progress.

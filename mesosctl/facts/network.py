@@ -118,7 +118,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the shell variables that `facts/network.sh` reads."""
     has_docker_bridge = host.has(Role.AGENT) and cluster.docker.source != "none"
     own_name = _list_resolvable_names((host,))
-    other_names = _names_of_all(cluster) if host.is_server else _names_of_servers(cluster)
+    other_names = _list_names_of_all_hosts(cluster) if host.is_server else _list_names_of_servers(cluster)
     proxy_names = [name for name in cluster.proxy.servers if not is_address(name)] if has_docker_bridge else []
     return {
         # `host.place` is set if the other hosts reach this host at an address that differs from its entry.
@@ -133,12 +133,12 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 @once_per_cluster
-def _names_of_all(cluster: Cluster) -> tuple[str, ...]:
+def _list_names_of_all_hosts(cluster: Cluster) -> tuple[str, ...]:
     return _list_resolvable_names(cluster.hosts)
 
 
 @once_per_cluster
-def _names_of_servers(cluster: Cluster) -> tuple[str, ...]:
+def _list_names_of_servers(cluster: Cluster) -> tuple[str, ...]:
     return _list_resolvable_names(host for host in cluster.hosts if host.is_server)
 
 

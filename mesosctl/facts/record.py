@@ -12,7 +12,7 @@ from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model.record import Record, parse_record
-from mesosctl.model.vault import Held
+from mesosctl.model.vault import InstalledCertificates
 from mesosctl.support.frozen import frozen
 
 
@@ -24,7 +24,7 @@ class RecordFacts:
     """A master's copy of the cluster's generated secrets. The private keys are not part of it."""
     seeds: str = field(default="", repr=False)
     """The content of a master's `seeds.json`. Older versions of mesosctl recorded revoked credentials in that file."""
-    held: Held = field(default_factory=Held)
+    held: InstalledCertificates = field(default_factory=InstalledCertificates)
     """The certificates and keys that are installed on the host."""
     lost_hosts: tuple[str, ...] = ()
     """The addresses of hosts that were given up as lost. This host has blackhole routes to them, so they cannot
@@ -46,6 +46,8 @@ def read(answer: PrintedValues) -> RecordFacts:
         copy=parse_record(answer.first("record")),
         passwords=get_file_text("passwords").strip(),
         seeds=get_file_text("seeds"),
-        held=Held(own=service_pems, ingress=get_file_text("pem_ingress"), keystore=answer.first("keystore")),
+        held=InstalledCertificates(
+            own=service_pems, ingress=get_file_text("pem_ingress"), keystore=answer.first("keystore")
+        ),
         lost_hosts=tuple(re.findall(r"route replace blackhole (\S+)", get_file_text("lost_hosts"))),
     )

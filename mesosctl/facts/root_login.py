@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import field
 
-from mesosctl.model.known_hosts import matches
+from mesosctl.model.known_hosts import matches_patterns
 from mesosctl.support.frozen import frozen
 
 SSHD_SETTINGS_COMMAND = """(
@@ -89,7 +89,7 @@ class RootLogin:
         return ""
 
     def _has_group_of_root(self, keyword: str) -> bool:
-        return any(matches(group, self._values(keyword)) for group in self._values("groups"))
+        return any(matches_patterns(group, self._values(keyword)) for group in self._values("groups"))
 
     def _values(self, keyword: str) -> tuple[str, ...]:
         return self.settings.get(keyword, ())
@@ -110,7 +110,7 @@ def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
     If `client` is a name and not an address, it cannot be compared with the sources, and the result is `if_unknown`.
     """
     user, _, sources = pattern.partition("@")
-    if not matches("root", [user]):
+    if not matches_patterns("root", [user]):
         return False
     if not sources:
         return True
@@ -119,7 +119,7 @@ def _matches_root(pattern: str, client: str, *, if_unknown: bool) -> bool:
         address = ipaddress.ip_address(client)
     except ValueError:
         return if_unknown
-    return matches(client, [_as_pattern(source, address) for source in sources.split(",")])
+    return matches_patterns(client, [_as_pattern(source, address) for source in sources.split(",")])
 
 
 def _as_pattern(source: str, address: ipaddress.IPv4Address | ipaddress.IPv6Address) -> str:

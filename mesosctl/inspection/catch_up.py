@@ -25,7 +25,7 @@ from mesosctl.tasks.record import cache, folder
 from mesosctl.tasks.safety_checks import identity as identity_checks
 
 
-def is_behind(cluster: Cluster) -> bool:
+def is_cache_incomplete(cluster: Cluster) -> bool:
     """Whether the cache visibly lacks something: the cluster's secrets, or information about a host of the inventory.
 
     No host is contacted, so a cache that is merely outdated is not noticed.
@@ -62,7 +62,7 @@ def catch_up(declared: DeclaredCluster) -> Record | None:
     # Do not cache anything if there are signs that the servers belong to another cluster.
     if identity_checks.find_refusals(cluster, facts):
         return None
-    cache.refresh(cluster, facts)
+    cache.refresh_from_servers(cluster, facts)
     return cluster.record
 
 
@@ -74,7 +74,7 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     """
     cluster = resolve_cluster(declared)
     # Ask the hosts only if the folder looks like another cluster's.
-    facts = _gather_facts(cluster, cluster.hosts) if folder.is_in_doubt(cluster) else {}
+    facts = _gather_facts(cluster, cluster.hosts) if folder.may_belong_to_other_cluster(cluster) else {}
     if not folder.must_move(cluster, facts):
         return ""
 
@@ -89,7 +89,7 @@ def separate_state_folder(declared: DeclaredCluster) -> str:
     # kept if the operator has imported them to rebuild the cluster. Otherwise new secrets will be generated, so say
     # that.
     is_installed = any(host_facts.enabled for host_facts in facts.values())
-    if is_installed or folder.is_rebuilt(cluster, facts):
+    if is_installed or folder.is_being_rebuilt(cluster, facts):
         return note
     return f"{note}. They will be new, unless you first run: mesosctl state import FILE"
 

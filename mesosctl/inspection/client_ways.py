@@ -40,7 +40,7 @@ _DEFAULT_FIX = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart 
 
 
 @dataclass(frozen=True, slots=True)
-class ClientWays:
+class ClientProbeResults:
     """The results of the probes for DNS names and VIPs (`names`), and for the ingress (`urls`)."""
 
     names: tuple[NameProbe, ...] = ()
@@ -75,7 +75,7 @@ class ClientWays:
             )
 
 
-def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
+def run_probes(run: Run, faulty: Collection[str]) -> ClientProbeResults:
     """Run the probes on the hosts with the role `names` or `ingress`, and return the results.
 
     `run` provides the SSH connections. The hosts in `faulty` are skipped, because their probes would only time out and
@@ -102,10 +102,10 @@ def run_probes(run: Run, faulty: Collection[str]) -> ClientWays:
     urls: list[UrlProbe] = []
     for host in hosts:
         if answer := answers.get(host.name):
-            names += probe_clients.read_names(host.name, "\n".join(answer.all(Role.NAMES)))
+            names += probe_clients.parse_name_results(host.name, "\n".join(answer.all(Role.NAMES)))
             if host.has(Role.INGRESS):
-                urls += probe_clients.read_urls(host.name, answer.first(Role.INGRESS))
-    return ClientWays(tuple(names), tuple(urls))
+                urls += probe_clients.parse_url_results(host.name, answer.first(Role.INGRESS))
+    return ClientProbeResults(tuple(names), tuple(urls))
 
 
 def _make_problem(id: str, title: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:

@@ -45,7 +45,7 @@ def _update_targets(run: Run) -> None:
     hosts. That is avoided here, so that `doctor` can report when this machine's copies are out of date.
     """
     cluster = resolve_addresses(run.cluster, run.facts)
-    run.continue_with(resolve_ssh_ports(cluster, run.facts))
+    run.replace_cluster(resolve_ssh_ports(cluster, run.facts))
 
 
 def _list_targets(cluster: Cluster) -> list[tuple[str, int]]:

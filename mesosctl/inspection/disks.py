@@ -20,7 +20,7 @@ from mesosctl.tasks.status import HostStatus
 
 FILLING = "disk-filling"
 """The id of the warning about a disk that is filling up."""
-MAKE_ROOM = "free some space there; services that exited because of it restart automatically"
+FULL_DISK_FIX = "free some space there; services that exited because of it restart automatically"
 """The advice for a full disk."""
 
 
@@ -84,7 +84,7 @@ def find_problems(cluster: Cluster, status: HostStatus) -> dict[str, Problem]:
 
 def _make_full_problem(mount_point: str, space: DiskSpace) -> Problem:
     free = f"{space.free_inodes} inodes" if space.is_fuller_in_inodes else f"{space.free_bytes // 2**20} MB"
-    return Problem(NO_SPACE, (), f"{free} free in {mount_point}", MAKE_ROOM, title="full disk")
+    return Problem(NO_SPACE, (), f"{free} free in {mount_point}", FULL_DISK_FIX, title="full disk")
 
 
 def _make_filling_warning(host: Host, mount_point: str, space: DiskSpace, headroom: float) -> Problem:

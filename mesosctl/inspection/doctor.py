@@ -115,7 +115,7 @@ def diagnose(
         causes += _find_disconnected_frameworks(status)
         causes += unfinished_upgrade.find_problems(status.hosts)
 
-    return [_with_command(_sort_hosts(cluster, cause)) for cause in merge_problems(causes)]
+    return [_add_diagnostic_command(_sort_hosts(cluster, cause)) for cause in merge_problems(causes)]
 
 
 def find_faulty_hosts(causes: Iterable[Problem]) -> set[str]:
@@ -153,7 +153,7 @@ def _collect_hosts(causes: Iterable[Problem]) -> set[str]:
     return {host for cause in causes for host in cause.hosts}
 
 
-def _with_command(cause: Problem) -> Problem:
+def _add_diagnostic_command(cause: Problem) -> Problem:
     """Return the cause with its command from `DIAGNOSTIC_COMMANDS`, if any, appended to the fix."""
     command = DIAGNOSTIC_COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:MAX_LISTED_NAMES]))
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))

@@ -29,7 +29,7 @@ from mesosctl.inspection import (
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import run_fault_checks
-from mesosctl.inspection.client_ways import ClientWays
+from mesosctl.inspection.client_ways import ClientProbeResults
 from mesosctl.inspection.deep_survey import gather_deeply
 from mesosctl.inspection.doctor import EXPIRES_SOON_TITLE, diagnose, fetch_installed_certificates, find_faulty_hosts
 from mesosctl.inspection.overload import OverloadedHost, find_overloaded
@@ -51,7 +51,7 @@ class Examination:
     """Why the cluster is unhealthy. A cause that can lead to other causes is listed before them."""
     probes: tuple[AgentProbe, ...]
     """The result of launching a test task on each agent."""
-    ways: ClientWays = field(default_factory=ClientWays)
+    ways: ClientProbeResults = field(default_factory=ClientProbeResults)
     """The results of requesting apps by URL, DNS name and virtual IP."""
     old_proxy_tasks: Sequence[OutdatedTask] = ()
     """Tasks that still have old proxy settings.
@@ -91,7 +91,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # every other finding would be misleading, so only the mismatch is reported.
     mismatches = identity.find_refusals(cluster, run.facts)
     if mismatches and control_machine.makes_status_misleading(mismatches[0]):
-        mismatch_causes = tuple(map(_convert_refusal, mismatches))
+        mismatch_causes = tuple(map(_convert_mismatch_to_cause, mismatches))
         return Examination(ClusterStatus(hosts=()), mismatch_causes, probes=())
 
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
@@ -101,21 +101,21 @@ def examine(run: Run, *, probe: bool) -> Examination:
     # Ask the master for details about unreachable agents. Skip that after a mismatch, because the master may then
     # belong to another cluster.
     if not mismatches:
-        causes = lost_agents.explain(cluster, status, causes)
+        causes = lost_agents.explain_lost_hosts(cluster, status, causes)
 
     # Test the cluster from end to end.
     may_probe = probe and not mismatches and not status.disasters
     probes = _run_agent_probes(run, status, causes) if may_probe else []
-    client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientWays()
+    client_results = client_ways.run_probes(run, find_faulty_hosts(causes)) if may_probe else ClientProbeResults()
     # The probes may find blocked ports that `diagnose` has reported too. Keep only the probes' more precise cause.
-    causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
+    causes = [cause for cause in causes if not work_causes.is_covered_by_probes(cause, cluster, run.facts, probes)]
 
     # Add the remaining causes. `status.unlisted` has the registered agents that the inventory does not list. They are
     # omitted if some host has changed its address. That host's agent is still registered under the old address, and
     # would look unlisted.
     unlisted = () if any(cause.id == "address" for cause in causes) else status.unlisted
     causes = [
-        *map(_convert_refusal, mismatches),
+        *map(_convert_mismatch_to_cause, mismatches),
         *unlisted,
         *work_causes.find_expiring_ca(cluster, status),
         *causes,
@@ -124,10 +124,10 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes += proxy_causes.find(run, agent_proxy_settings)
     causes += [
         *work_causes.summarize_failed_probes(probes),
-        *work_causes.find_awaited_agents(cluster, status),
+        *work_causes.find_apps_awaiting_agents(cluster, status),
         *work_causes.find_failed_acme_orders(status),
     ]
-    causes += client_results.find_causes(troubled_apps={app.id for app in status.troubled})
+    causes += client_results.find_causes(troubled_apps={app.id for app in status.troubled_apps})
 
     # Report stored data that a server could not use, stopped Docker engines, and agents that the master cannot reach.
     causes += work_causes.find_set_aside_items(status)
@@ -136,7 +136,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         causes += work_causes.find_cut_off_agents(status, _list_affected_hostnames(cluster, causes))
 
     # Report persistent volumes that belong to a former Marathon, so that no app instance will get them again.
-    orphans = orphaned_volumes.find_orphaned(cluster, run.facts, status)
+    orphans = orphaned_volumes.find_orphans(cluster, run.facts, status)
     causes += orphans.list_causes()
     # Report stuck apps only if nothing else is broken, because they may be mere symptoms of any other cause.
     if all(cause.title == EXPIRES_SOON_TITLE for cause in causes):
@@ -148,8 +148,8 @@ def examine(run: Run, *, probe: bool) -> Examination:
 
     # Add details to the causes, and collect the warnings.
     volume_lines = largest_volumes.describe_troubled_disks(run, status.hosts)
-    causes = largest_volumes.add_to(causes, volume_lines)
-    warnings = largest_volumes.add_to(disks.find_warnings(cluster, status.hosts), volume_lines)
+    causes = largest_volumes.add_to_problems(causes, volume_lines)
+    warnings = largest_volumes.add_to_problems(disks.find_warnings(cluster, status.hosts), volume_lines)
     warnings += empty_volumes.find_warnings(cluster, status)
     # Warn about apps that depend on a single host. Do so only in a healthy cluster, because otherwise a server may not
     # answer and agents may be missing.
@@ -172,7 +172,7 @@ def _find_crowded_out_apps(cluster: Cluster, status: ClusterStatus) -> set[str]:
 
     Only the master can tell this, because Marathon sees nothing but offers of free resources.
     """
-    waiting = {app.id for app in status.troubled if app.cause == "resources"}
+    waiting = {app.id for app in status.troubled_apps if app.cause == "resources"}
     if not waiting:
         return set()
 
@@ -191,7 +191,7 @@ def _list_affected_hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
-def _convert_refusal(mismatch: Problem) -> Problem:
+def _convert_mismatch_to_cause(mismatch: Problem) -> Problem:
     """Return a mismatch between this machine and the hosts as a cause, with `doctor`'s id and title."""
     if mismatch.id == authority.CLUSTER_SECRETS:
         return replace(mismatch, id="secrets", title="missing secrets")

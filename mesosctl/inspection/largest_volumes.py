@@ -58,7 +58,7 @@ def describe_troubled_disks(run: Run, hosts: Sequence[HostStatus]) -> VolumeLine
     return lines
 
 
-def add_to(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
+def add_to_problems(problems: Iterable[Problem], lines: VolumeLines) -> list[Problem]:
     """Return the problems, with the matching `lines` appended to their text.
 
     One problem can cover many hosts. Only the lines of its first few hosts are appended.

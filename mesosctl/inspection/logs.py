@@ -94,7 +94,7 @@ class LogReader(PrintedValues):
         super().__init__(nonce)
         self._host = host
         self._mask = mask
-        self._take = on_line
+        self._on_line = on_line
         self._last_timestamps = {"file": 0.0, "journal": 0.0}
         """The latest timestamp from each of the two sources, or 0 before the first."""
 
@@ -112,7 +112,9 @@ class LogReader(PrintedValues):
         elif not self._last_timestamps[key]:
             # This is the rest of an entry that began before the requested time.
             return
-        self._take(LogLine(time=self._last_timestamps[key], host=self._host, text=self._mask(text), follows=not match))
+        self._on_line(
+            LogLine(time=self._last_timestamps[key], host=self._host, text=self._mask(text), follows=not match)
+        )
 
     def _parse_file_time(self, match: re.Match[str]) -> float:
         """Return a log file's timestamp as seconds since 1970, using the time zone that the host has reported."""
@@ -139,11 +141,11 @@ def follow(
     """
     lock = threading.Lock()
 
-    def take_with_lock(entry: LogLine) -> None:
+    def call_with_lock(entry: LogLine) -> None:
         with lock:
             on_line(entry)
 
-    _stream_logs(run, component, take_with_lock, count=count, since=since, follow=True)
+    _stream_logs(run, component, call_with_lock, count=count, since=since, follow=True)
 
 
 def _stream_logs(

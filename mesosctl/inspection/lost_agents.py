@@ -39,7 +39,7 @@ def format_restore_command(apps: Iterable[str]) -> str:
     return f"mesosctl restore FILE {options} --replace-volume --accept lost-volumes"
 
 
-def explain(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
+def explain_lost_hosts(cluster: Cluster, status: ClusterStatus, causes: Sequence[Problem]) -> list[Problem]:
     """Return the causes, with better evidence and advice for the hosts that neither SSH nor the master can reach.
 
     Each such host gets a cause of its own. The causes are returned unchanged if the master cannot be asked.

@@ -56,7 +56,7 @@ class OrphanedVolumes:
         return [replace(_make_problem(self.left_over, fix), severity=Severity.WARNING)]
 
 
-def find_orphaned(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
+def find_orphans(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> OrphanedVolumes:
     """Ask the agents that have volumes, and return the orphaned volumes.
 
     Nothing is found while Marathon is unhealthy, because its framework id is then unknown. `doctor` reports the
@@ -93,7 +93,7 @@ def _find_awaited_ids(apis: ClusterApis, volumes: Sequence[Volume], status: Clus
         return {volume.id for site in sites if site for volume in site.volumes}
     except ResidentsUnsupported:
         # This Marathon cannot list its instances' volumes, so assume that an app in trouble waits for all its volumes.
-        waiting = {app.id for app in status.troubled}
+        waiting = {app.id for app in status.troubled_apps}
         return {volume.id for volume in volumes if volume.app in waiting}
 
 

@@ -26,7 +26,7 @@ PRIVILEGED_PORT_OFFSET = 8000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ForwardedPage:
+class WebUiTunnel:
     """The SSH tunnel to one web UI."""
 
     title: str
@@ -49,7 +49,7 @@ class ForwardedPage:
         return f"{self.scheme}://localhost:{self.port}"
 
 
-def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]:
+def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[WebUiTunnel]:
     """Return a tunnel for each web UI that this machine cannot reach directly.
 
     The tunnels lead to the leaders. A master that does not lead would redirect the browser to an address outside the
@@ -59,20 +59,20 @@ def plan_tunnels(cluster: Cluster, status: ClusterStatus) -> list[ForwardedPage]
     master = _get_leader(cluster, status.healths.get("masters"))
     routes = Routes(cluster)
 
-    tunnels: list[ForwardedPage] = []
+    tunnels: list[WebUiTunnel] = []
 
-    def forward(title: str, url: str, via: Host) -> None:
+    def add_tunnel(title: str, url: str, via: Host) -> None:
         server = urlsplit(url)
         port = _choose_local_port(server.port or 0, taken={tunnel.port for tunnel in tunnels})
-        tunnels.append(ForwardedPage(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
+        tunnels.append(WebUiTunnel(title=title, via=via.name, port=port, scheme=server.scheme, server=server.netloc))
 
     if marathon and routes.find_way(marathon) is not Way.DIRECT:
         # Prefer to go through the leading master's host, so that one SSH login serves both tunnels. That works only if
         # the host also runs a Marathon, because only then does the firewall let it connect to the leading Marathon.
         via = master if master and master.has(Role.MARATHON) else marathon
-        forward("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
+        add_tunnel("Marathon", endpoints.build_service_url(cluster, marathon, Role.MARATHON), via)
     if master and routes.find_way(master) is not Way.DIRECT:
-        forward("Mesos", endpoints.build_service_url(cluster, master, Role.MASTER), master)
+        add_tunnel("Mesos", endpoints.build_service_url(cluster, master, Role.MASTER), master)
     return tunnels
 
 

@@ -112,7 +112,7 @@ def build_names_program(cluster: Cluster) -> str:
     return agent.read_shell_functions() + without_comments(render_script("inspection/probe_names.sh", variables))
 
 
-def read_names(host: str, printed: str) -> list[NameProbe]:
+def parse_name_results(host: str, printed: str) -> list[NameProbe]:
     lines = (line.partition(" ") for line in printed.splitlines())
     return [NameProbe(host, client, NameResult(result)) for client, _, result in lines if client in _CLIENTS]
 
@@ -123,10 +123,12 @@ def build_urls_program() -> str:
     The program runs the installed ingress controller with the option `--probe`. Controllers before release 0.4 do not
     know that option, and exit with status 2. In that case the program prints an empty result.
     """
-    return f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
+    return (
+        f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE_COMMAND)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
+    )
 
 
-def read_urls(host: str, printed: str) -> list[UrlProbe]:
+def parse_url_results(host: str, printed: str) -> list[UrlProbe]:
     """Parse the output of the URL probe. Output that is not JSON becomes a single failure for all apps."""
     try:
         results = json.loads(printed).get("names", ())

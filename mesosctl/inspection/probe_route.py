@@ -14,7 +14,7 @@ from collections.abc import Mapping, Sequence
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.templates.filters import sh
 from mesosctl.transport import NoTunnel, TransportError
 from mesosctl.transport.http import CONNECT_SECONDS, dial_directly
@@ -85,7 +85,7 @@ class SshRoute:
         # lines, and ignores any other output.
         nonce = secrets.token_hex(8)
         answer = PrintedValues(nonce)
-        program = assemble([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)
+        program = assemble_program([TELL, _KNOCK, *lines, "wait\n"], nonce=nonce, write=False)
         self._forwarder.get_connection(source).run(program, answer.add_line, timeout=60 + len(targets))
         if not answer.complete:
             raise TransportError("connection-lost", "the connection was lost", host=source.name)

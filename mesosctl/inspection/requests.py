@@ -31,7 +31,7 @@ imitate an audit line.
 """
 
 
-def collect(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
+def collect_requests(run: Run, *, count: int, login: str | None) -> list[dict[str, Any]]:
     """Return the last `count` logged requests of each service on each host, the oldest first.
 
     If `login` is given, only the requests of that user count. `run` provides the SSH connections, and its report

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.engine import deep_facts
-from mesosctl.engine.gather import FactsReader, parse_knock, parse_listener
+from mesosctl.engine.gather import FactsReader, parse_listener, parse_port_probe
 from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import FACTS_STAGE, Run
 from mesosctl.facts import Facts, ListeningPort
@@ -85,7 +85,7 @@ def _connect_again(run: Run, targets: Mapping[str, Sequence[_Target]]) -> None:
         program = deep_facts.build_knock_program((other.address, port) for other, port in targets[host.name])
         answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
         facts = run.facts[host.name]
-        outcomes = dict(map(parse_knock, answer.all("knock")))
+        outcomes = dict(map(parse_port_probe, answer.all("knock")))
         run.facts[host.name] = replace(facts, port_probes={**facts.port_probes, **outcomes})
 
     run.on_hosts(FACTS_STAGE, [host for host in run.alive if targets[host.name]], connect, shown=False)

@@ -141,7 +141,7 @@ def search_accounts(run: Run, revoked: str) -> KeySearch:
 
     result = KeySearch(failures=run.report.failures)
     for name in (host.name for host in run.alive):
-        result.places += _parse_places(name, answers[name])
+        result.places += _parse_occurrences(name, answers[name])
         if unsearched := answers[name].all("unsearched"):
             result.unsearched[name] = sorted(set(unsearched))
         if command := answers[name].first("command"):
@@ -149,7 +149,7 @@ def search_accounts(run: Run, revoked: str) -> KeySearch:
     return result
 
 
-def _parse_places(host: str, answer: PrintedValues) -> Iterator[KeyOccurrence]:
+def _parse_occurrences(host: str, answer: PrintedValues) -> Iterator[KeyOccurrence]:
     """Parse lines of the form `ACCOUNT<tab>FILE<tab>IS_READ<tab>SECTION LINE`, and skip malformed ones."""
     for value in answer.all("key"):
         # Any user can write these lines, and they are printed on the operator's terminal, so remove control characters.

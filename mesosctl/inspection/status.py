@@ -27,7 +27,7 @@ from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import without_comments, without_indentation
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.troubles import BlockedJob, HeldApp
-from mesosctl.support.expiry import LAST_DAYS
+from mesosctl.support.expiry import CRITICAL_PERIOD
 from mesosctl.support.polling import wait_until
 from mesosctl.tasks import components
 from mesosctl.tasks.components import COMPONENTS
@@ -69,12 +69,12 @@ class ClusterStatus:
     @property
     def green(self) -> bool:
         """Whether the cluster works, no certificate is about to expire, and no restore keeps an app stopped."""
-        return self.is_working and not self.in_last_days and not self.held_apps
+        return self.is_working and not self.expiring_certificate_kinds and not self.held_apps
 
     @property
-    def in_last_days(self) -> set[str]:
+    def expiring_certificate_kinds(self) -> set[str]:
         """The kinds of certificates that have expired, or are about to."""
-        limit = time.time() + LAST_DAYS.total_seconds()
+        limit = time.time() + CRITICAL_PERIOD.total_seconds()
         return {expiry.kind for host in self.hosts for expiry in host.certificates if expiry.until <= limit}
 
     @property
@@ -92,7 +92,7 @@ class ClusterStatus:
         )
 
     @property
-    def troubled(self) -> tuple[Diagnosis, ...]:
+    def troubled_apps(self) -> tuple[Diagnosis, ...]:
         """The apps and pods that are failing, waiting or unhealthy."""
         marathons = self.healths.get("marathon")
         return marathons.troubled if isinstance(marathons, MarathonHealth) else ()
@@ -115,7 +115,7 @@ class ClusterStatus:
         )
 
     @property
-    def trouble(self) -> bool:
+    def has_component_trouble(self) -> bool:
         """Whether any component reports that something is wrong. Right after a start, such trouble often ends by
         itself.
         """
@@ -261,7 +261,7 @@ def wait_until_settled(fetch_status: Callable[[], ClusterStatus]) -> ClusterStat
         status = fetch_status()
         saw_election = saw_election or _is_electing(status)
         is_recovering = saw_election and _runs_a_master(status) and not status.is_working
-        may_improve = not status.disasters and (status.trouble or is_recovering)
+        may_improve = not status.disasters and (status.has_component_trouble or is_recovering)
         return None if may_improve else status
 
     return wait_until(get_status_if_settled, timeout=READY_TIMEOUT, interval=1) or fetch_status()
@@ -351,7 +351,7 @@ def _explain_exiting_service(host: str, service: str, log: Sequence[str]) -> Pro
     problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
 
     if error.cause == NO_SPACE:
-        return replace(problem, title="full disk", fix=disks.MAKE_ROOM)
+        return replace(problem, title="full disk", fix=disks.FULL_DISK_FIX)
     if any("Incompatible agent info" in line for line in log):
         fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
         return replace(problem, title="agent refuses its configuration", fix=fix)

@@ -52,14 +52,14 @@ def list_drained_agents(status: ClusterStatus) -> tuple[str, ...]:
     return (*masters.drained, *masters.draining) if isinstance(masters, MastersHealth) else ()
 
 
-def find_awaited_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
+def find_apps_awaiting_agents(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Yield causes for apps that wait for an agent which is drained, or is no longer in the inventory.
 
     An app may wait because its volume is on that agent, or because it fits nowhere else while an agent is drained.
     """
     agents = {name for host in cluster.with_role(Role.AGENT) for name in host.aliases}
-    awaiting_volume = [app for app in status.troubled if app.cause == "volume"]
-    awaiting_room = [app for app in status.troubled if app.cause in _LACK_OF_AGENTS_REASONS]
+    awaiting_volume = [app for app in status.troubled_apps if app.cause == "volume"]
+    awaiting_room = [app for app in status.troubled_apps if app.cause in _LACK_OF_AGENTS_REASONS]
 
     for host in sorted({host for app in awaiting_volume for host in app.hosts}):
         apps = [app for app in awaiting_volume if host in app.hosts]
@@ -87,7 +87,7 @@ def find_stopped_docker_engines(
     (`docker.source: none`), the engine may be stopped on purpose. It is then only reported once an app fails or waits
     because of it.
     """
-    failing = {host for app in status.troubled if app.cause in ("launch", "docker") for host in app.hosts}
+    failing = {host for app in status.troubled_apps if app.cause in ("launch", "docker") for host in app.hosts}
     hosts = []
     for host in cluster.with_role(Role.AGENT):
         if host.name not in facts or "docker" not in cluster.agent(host).containerizers:
@@ -127,7 +127,7 @@ def find_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collec
     lack resources only because other tasks are using them.
     """
     by_reason: dict[str, list[Diagnosis]] = {}
-    for app in status.troubled:
+    for app in status.troubled_apps:
         if app.cause == "held" and status.held_apps is not None:
             # "held" means that a mesosctl command keeps the app stopped. If that command is a restore,
             # `find_held_apps_and_jobs` reports the app. Any other hold ends by itself. An older Marathon does not list
@@ -226,7 +226,9 @@ def summarize_failed_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
         )
 
 
-def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
+def is_covered_by_probes(
+    cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]
+) -> bool:
     """Whether `cause` is about blocked connections between hosts, and only repeats what the probes have found.
 
     Both checks can notice a firewall that blocks the tasks' ports. The probes' cause is more useful, because it points
@@ -253,7 +255,7 @@ def find_expiring_ca(cluster: Cluster, status: ClusterStatus) -> Iterator[Proble
     for notice in status.list_expiry_notices(cluster):
         if notice.id == "authority" and notice.severity is Severity.ERROR:
             yield replace(notice, title="expired certificate authority")
-        elif notice.id == "authority" and AUTHORITY in status.in_last_days:
+        elif notice.id == "authority" and AUTHORITY in status.expiring_certificate_kinds:
             yield replace(notice, title=EXPIRES_SOON_TITLE)
 
 

@@ -27,10 +27,10 @@ from mesosctl.settings.references import register_file
 from mesosctl.support.text import read_text
 from mesosctl.tasks.sections.ingress import Ingress
 
-HOST = "{host}"
+HOST_PLACEHOLDER = "{host}"
 """The placeholder for a host's name in the path of a file that differs between hosts, such as its certificate."""
 
-_OPERATORS = ("mesos", "authentication", "operators")
+_OPERATORS_KEY = ("mesos", "authentication", "operators")
 """The path of the key that decides which requests to Mesos need a credential: "none", "changes" or "all"."""
 
 
@@ -42,7 +42,7 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     """
     # An inventory gives its hosts either as one list for each role (`masters`, `agents` …), or as a mapping `hosts`.
     values = dict(values)
-    has_role_lists = spec_lists.are_used(reader)
+    has_role_lists = spec_lists.uses_role_lists(reader)
     values_by_host = _pop_declared_hosts(values, reader)
     name = values.pop("name", None) or _derive_cluster_name(path, values_by_host)
     ssh = values.pop("ssh", Ssh())
@@ -78,8 +78,8 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
 
     # The key `defaults` has the number of an "edition": a set of default values for the inventory's keys. An inventory
     # with role lists may omit that key, because the cluster's servers remember the number.
-    omits_edition = has_role_lists and "defaults" not in values
-    if omits_edition:
+    takes_edition_from_hosts = has_role_lists and "defaults" not in values
+    if takes_edition_from_hosts:
         values["defaults"] = _read_cached_edition(ClusterState(folder))
 
     # The sections `monitoring` and `ingress` are declared outside the cluster's class, and are stored in its field
@@ -88,10 +88,10 @@ def assemble_cluster(values: dict[str, Any], path: Path, reader: SettingsReader)
     cluster = DeclaredCluster(
         name=name,
         origins=Origins(
-            has_lists=has_role_lists,
+            has_role_lists=has_role_lists,
             is_unnamed=not reader.has_value(("name",)),
             omits_selinux="selinux" not in values,
-            omits_edition=omits_edition,
+            takes_edition_from_hosts=takes_edition_from_hosts,
         ),
         own={type(settings): settings for settings in component_settings},
         hosts=hosts,
@@ -131,18 +131,18 @@ def _pop_declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mappi
     An inventory gives its hosts either as a mapping `hosts`, or as one list for each role. Using both is an error.
     """
     by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
-    if not spec_lists.are_used(reader):
+    if not spec_lists.uses_role_lists(reader):
         return by_name
     if not reader.has_value(("hosts",)):
         # Imported only when needed, because every command loads this module.
         from mesosctl.inventory import lists
 
-        return lists.as_hosts(values, reader)
+        return lists.convert_lists_to_hosts(values, reader)
 
     for role, key in spec_lists.LISTS.items():
         if values.pop(key, None) is not None:
             message = "an inventory has either lists of hosts or `hosts`, not both"
-            reader.complain((key,), message, expected=f"the role {role} in the `roles` of these hosts")
+            reader.report_at_path((key,), message, expected=f"the role {role} in the `roles` of these hosts")
     # Mark all hosts as invalid, so that the later checks do not report consequences of this error.
     reader.invalidate(("hosts", ANY))
     return by_name
@@ -186,7 +186,7 @@ def _apply_top_level_no_proxy(proxy: Proxy, no_proxy: NoProxy, reader: SettingsR
     operator really wrote those keys.
     """
     if reader.has_value(("proxy", "no_proxy")):
-        reader.complain(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
+        reader.report_at_path(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
     reader.record_position(("proxy", "no_proxy"), reader.find_position(("no_proxy",)))
     for key in ("hosts", "domains", "cidrs", "nodes"):
         if reader.has_value(("no_proxy", key)):
@@ -215,7 +215,7 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
     from mesosctl.security.secured import apply_vault
 
     if cluster.mesos.tls:
-        reader.complain(
+        reader.report_at_path(
             ("mesos", "tls"),
             "`secure: true` creates its own certificates",
             involved=(("secure",),),
@@ -224,7 +224,7 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
         )
         return cluster
 
-    if not reader.has_value(_OPERATORS):
+    if not reader.has_value(_OPERATORS_KEY):
         cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
     # A cluster without hosts, or with a host without roles, is invalid anyway.
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
@@ -234,7 +234,7 @@ def _apply_security(cluster: DeclaredCluster, reader: SettingsReader) -> Declare
         stored = vault.read(ClusterState(cluster.state_dir))
         cluster = replace(cluster, users=users.read(ClusterState(cluster.state_dir)))
     except MesosctlError as error:
-        reader.complain(("secure",), error.what, expected=error.fix or "")
+        reader.report_at_path(("secure",), error.what, expected=error.fix or "")
         return cluster
     return apply_vault(cluster, vault.add_missing_secrets(stored, cluster, cluster.settings(Ingress).domains))
 
@@ -296,7 +296,7 @@ def _load_certificates(hosts: tuple[Host, ...], tls: Tls | None, reader: Setting
         if host.roles & {Role.MASTER, Role.AGENT, Role.MARATHON}:
             certificate = _read_pem("certificate", tls.certificate, "-----BEGIN CERTIFICATE-----", host, reader)
             key = _read_pem("key", tls.key, "PRIVATE KEY-----", host, reader)
-            reference = f"file:{tls.key.replace(HOST, host.name)}"
+            reference = f"file:{tls.key.replace(HOST_PLACEHOLDER, host.name)}"
             host = replace(host, certificate=certificate or "", key=Secret(reference, key))
         certified.append(host)
     return tuple(certified)
@@ -308,20 +308,20 @@ def _read_pem(kind: str, pattern: str, marker: str, host: Host, reader: Settings
     `kind` is "certificate" or "key", `pattern` is the path from the inventory, and `marker` is text that the file must
     contain. An unreadable key is reported only if the command needs secrets.
     """
-    path = register_file(pattern.replace(HOST, host.name), reader)
+    path = register_file(pattern.replace(HOST_PLACEHOLDER, host.name), reader)
     key_path = ("mesos", "tls", kind)
     try:
         content = read_text(path)
     except (OSError, ValueError) as error:
         if reader.require_secrets or kind == "certificate":
             reason = error.strerror if isinstance(error, OSError) else "it is not PEM"
-            reader.complain(key_path, f"the {kind} of `{host.name}` cannot be read from {path}: {reason}")
+            reader.report_at_path(key_path, f"the {kind} of `{host.name}` cannot be read from {path}: {reason}")
         return None
 
     if marker not in content:
-        reader.complain(key_path, f"{path} holds no {kind}", expected=f"PEM, with {marker}")
+        reader.report_at_path(key_path, f"{path} holds no {kind}", expected=f"PEM, with {marker}")
     elif kind == "key" and path.stat().st_mode & 0o077:
-        reader.complain(
+        reader.report_at_path(
             key_path, f"{path} can be read by others", severity=Severity.WARNING, expected=f"chmod 600 {path}"
         )
     return content
@@ -355,7 +355,7 @@ def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: Se
     }
     for name, host in values_by_host.items():
         if "zookeeper_id" in host and name not in members:
-            reader.complain(
+            reader.report_at_path(
                 ("hosts", name, "zookeeper_id"),
                 f"`{name}` has a zookeeper_id, but not the role zookeeper",
                 involved=(("hosts", name, "roles"),),
@@ -369,7 +369,7 @@ def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: Se
             if not reader.has_value(("hosts", name, "zookeeper_id")):
                 free = next(number for number in range(1, 257) if number not in used)
                 used.add(free)
-                reader.complain(
+                reader.report_at_path(
                     ("hosts", name),
                     f"`{name}` has no zookeeper_id, but other hosts have one",
                     suggestion=f"`zookeeper_id: {free}`",
@@ -378,7 +378,7 @@ def _read_zookeeper_ids(values_by_host: Mapping[str, dict[str, Any]], reader: Se
 
     if members:
         numbers = ", ".join(f"{name}: {number}" for number, name in enumerate(members[:5], 1))
-        reader.complain(
+        reader.report_at_path(
             ("hosts", members[0]),
             "no host has a zookeeper_id, so the ids follow the order of the hosts; inserting a host later would "
             "renumber them",
@@ -398,9 +398,9 @@ def _check_format(state: ClusterState, reader: SettingsReader) -> None:
     except FileNotFoundError:
         return
     except OSError as error:
-        reader.complain(("name",), f"{state.format} cannot be read: {error.strerror}")
+        reader.report_at_path(("name",), f"{state.format} cannot be read: {error.strerror}")
         return
-    reader.complain(
+    reader.report_at_path(
         ("name",),
         f"{state.folder} is in format {stored}, which this release of mesosctl does not support",
         expected="the release of mesosctl that wrote it, or a newer one",
@@ -411,7 +411,7 @@ def _load_known_hosts(folder: Path, reader: SettingsReader) -> KnownHosts:
     try:
         return KnownHosts(ClusterState(folder).known_hosts)
     except OSError as error:
-        reader.complain(("name",), f"{ClusterState(folder).known_hosts} cannot be read: {error.strerror}")
+        reader.report_at_path(("name",), f"{ClusterState(folder).known_hosts} cannot be read: {error.strerror}")
         return KnownHosts(Path("/dev/null"))
 
 
@@ -424,7 +424,7 @@ def _load_ssh_keys(state: ClusterState, reader: SettingsReader) -> Keys:
         except FileNotFoundError:
             texts[file] = ""
         except (OSError, ValueError) as error:
-            reader.complain(("name",), f"{file} cannot be read: {error}")
+            reader.report_at_path(("name",), f"{file} cannot be read: {error}")
             texts[file] = ""
 
     private = texts[state.node_key]

@@ -57,7 +57,7 @@ break the host.
 """
 _SHARED_DIRECTORIES = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
 """Other directories of the operating system, which no service should have to itself."""
-_ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
+_PER_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
 
@@ -66,7 +66,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if not cluster.hosts:
         message = "the cluster has no hosts"
         expected = "lists such as `masters: [10.0.0.11]` and `agents: [10.0.0.21]`, or `hosts` with their roles"
-        reader.complain(("hosts",), message, involved=_list_role_keys(()), expected=expected)
+        reader.report_at_path(("hosts",), message, involved=_list_role_keys(()), expected=expected)
         return
 
     _check_host_names(cluster, reader)
@@ -81,7 +81,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.with_role(Role.INGRESS):
         from mesosctl.inventory import ingress
 
-        ingress.check(cluster, reader)
+        ingress.check_ingress_settings(cluster, reader)
     if cluster.names.enabled and cluster.with_role(Role.AGENT):
         from mesosctl.inventory import names
 
@@ -99,7 +99,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _check_paths(cluster, reader)
     _check_system_directories(cluster, reader)
     _check_disks(cluster, reader)
-    host_settings.check(cluster, reader)
+    host_settings.check_host_settings(cluster, reader)
 
     _check_per_host_flags(cluster, reader)
     _check_clusterd(cluster, reader)
@@ -118,7 +118,7 @@ def check_cluster(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     _check_task_separation(cluster, reader)
     _check_registry_logins(cluster, reader)
     _check_container_proxy(cluster, reader)
-    ports.check(cluster, reader)
+    ports.check_ports(cluster, reader)
 
 
 def _check_host_names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -127,12 +127,12 @@ def _check_host_names(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for host in cluster.hosts:
         first = names.setdefault(host.name.lower(), host)
         if first is not host:
-            reader.complain(("hosts", host.name), f"`{host.name}` and `{first.name}` are the same name")
+            reader.report_at_path(("hosts", host.name), f"`{host.name}` and `{first.name}` are the same name")
 
     for host in cluster.hosts:
         other = names.get(host.entry.lower())
         if other and other.name != host.name and other.entry != host.entry:
-            reader.complain(
+            reader.report_at_path(
                 ("hosts", host.name, "address"),
                 f"the address of `{host.name}` is the name of another host, which has the address {other.entry}",
                 involved=(("hosts", other.name, "address"),),
@@ -147,7 +147,7 @@ def _check_distinct_addresses(cluster: DeclaredCluster, reader: SettingsReader) 
         if first is host:
             continue
         same_port = first.ssh.port == host.ssh.port
-        reader.complain(
+        reader.report_at_path(
             ("hosts", host.name, "address"),
             f"`{host.name}` and `{first.name}` have the same address {host.entry}"
             + ("" if same_port else "; only their SSH ports differ"),
@@ -163,7 +163,7 @@ def _check_distinct_ssh_addresses(cluster: DeclaredCluster, reader: SettingsRead
         ssh = host.ssh
         first = seen.setdefault(((ssh.address or host.entry).lower(), ssh.port, ssh.jump, ssh.config), host)
         if first.entry.lower() != host.entry.lower():
-            reader.complain(
+            reader.report_at_path(
                 ("hosts", host.name, "ssh", "address"),
                 f"SSH would reach `{host.name}` and `{first.name}` at the same address, {ssh.address or host.entry}",
                 involved=(("ssh", "address"), ("hosts", first.name, "ssh", "address")),
@@ -174,7 +174,7 @@ def _check_distinct_ssh_addresses(cluster: DeclaredCluster, reader: SettingsRead
 def _check_ipv6(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     hosts = [host for host in cluster.hosts if ":" in host.address and host.roles & {Role.MASTER, Role.AGENT}]
     if hosts and not cluster.can(Capability.IPV6):
-        reader.complain(
+        reader.report_at_path(
             ("hosts", hosts[0].name, "address"),
             "masters and agents of Apache Mesos and Clusterd listen only on IPv4 addresses",
             involved=(("distribution",),),
@@ -188,7 +188,7 @@ def _check_lost_hosts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     for host in cluster.hosts:
         if host.entry in cluster.lost_hosts:
             message = f"`{host.name}` has the address {host.entry}, which is listed in lost_hosts"
-            reader.complain(
+            reader.report_at_path(
                 ("lost_hosts",),
                 message,
                 involved=(("hosts", host.name, "address"),),
@@ -201,15 +201,15 @@ def _check_root_access(cluster: DeclaredCluster, reader: SettingsReader) -> None
     for host in cluster.hosts:
         involved = (("ssh", "sudo"), ("hosts", host.name, "ssh", "sudo"), ("ssh", "user"))
         if host.ssh.user != "root" and not host.ssh.sudo:
-            reader.complain(
-                ports.ssh_path(host, "user", reader),
+            reader.report_at_path(
+                ports.locate_ssh_setting(host, "user", reader),
                 f"the user {host.ssh.user} cannot become root",
                 involved=involved,
                 expected="sudo: true, or the user root",
             )
         elif host.ssh.sudo_password and not host.ssh.sudo:
-            reader.complain(
-                ports.ssh_path(host, "sudo_password", reader),
+            reader.report_at_path(
+                ports.locate_ssh_setting(host, "sudo_password", reader),
                 "a sudo password is set, but sudo is off",
                 involved=involved,
                 severity=Severity.WARNING,
@@ -231,15 +231,15 @@ def _check_missing_roles(cluster: DeclaredCluster, reader: SettingsReader) -> No
         for role, hosts in (("agents", agents), ("Marathon", marathons)):
             if hosts:
                 message = f"{role} without a master: no host has the role master"
-                reader.complain(("hosts", hosts[0].name, "roles"), message, involved=role_keys)
+                reader.report_at_path(("hosts", hosts[0].name, "roles"), message, involved=role_keys)
 
     if not zookeepers:
         if len(masters) > 1:
             message = f"{len(masters)} masters without ZooKeeper: no host has the role zookeeper"
-            reader.complain(("hosts", masters[1].name, "roles"), message, involved=role_keys)
+            reader.report_at_path(("hosts", masters[1].name, "roles"), message, involved=role_keys)
         if marathons:
             message = "Marathon without ZooKeeper: no host has the role zookeeper"
-            reader.complain(("hosts", marathons[0].name, "roles"), message, involved=role_keys)
+            reader.report_at_path(("hosts", marathons[0].name, "roles"), message, involved=role_keys)
 
 
 def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -255,14 +255,14 @@ def _check_zookeeper_ensemble(cluster: DeclaredCluster, reader: SettingsReader) 
             continue
         first = ids.setdefault(host.zookeeper_id, host)
         if first is not host:
-            reader.complain(
+            reader.report_at_path(
                 ("hosts", host.name, "zookeeper_id"),
                 f"`{host.name}` and `{first.name}` have the same zookeeper_id {host.zookeeper_id}",
             )
 
     count = len(members)
     if members and count % 2 == 0:
-        reader.complain(
+        reader.report_at_path(
             ("hosts", members[-1].name, "roles"),
             f"{count} ZooKeeper servers survive the loss of {count // 2 - 1}, as {count - 1} would",
             involved=_list_role_keys(cluster.hosts),
@@ -288,10 +288,10 @@ def _check_zookeeper_client_address(cluster: DeclaredCluster, reader: SettingsRe
     if len(members) > 1 and not address.is_unspecified:
         message = f"all {len(members)} ZooKeeper servers would listen on {address}"
         expected = "a name that each host resolves to its own address, or none to listen on all"
-        reader.complain(path, message, involved=_list_role_keys(cluster.hosts), expected=expected)
+        reader.report_at_path(path, message, involved=_list_role_keys(cluster.hosts), expected=expected)
     elif address.is_loopback and any(host.address != str(address) for host in members):
         message = f"masters and Marathon connect to {members[0].address}, where ZooKeeper would not listen"
-        reader.complain(path, message, involved=_list_role_keys(cluster.hosts), severity=Severity.WARNING)
+        reader.report_at_path(path, message, involved=_list_role_keys(cluster.hosts), severity=Severity.WARNING)
 
 
 def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -306,7 +306,7 @@ def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> No
 
     if not count / 2 < quorum <= count:
         reason = "two halves could decide independently" if quorum <= count / 2 else "it can never be reached"
-        reader.complain(
+        reader.report_at_path(
             ("mesos", "quorum"),
             f"a quorum of {quorum} with {count} master{'s' if count > 1 else ''}: {reason}",
             involved=_list_role_keys(cluster.hosts),
@@ -314,7 +314,7 @@ def _check_master_quorum(cluster: DeclaredCluster, reader: SettingsReader) -> No
         )
 
     if count % 2 == 0:
-        reader.complain(
+        reader.report_at_path(
             ("hosts", masters[-1].name, "roles"),
             f"{count} masters survive the loss of {count // 2 - 1}, as {count - 1} would",
             involved=_list_role_keys(cluster.hosts),
@@ -329,7 +329,7 @@ def _check_zookeeper_credentials(cluster: DeclaredCluster, reader: SettingsReade
         return
     for key, value in (("username", credentials.username), ("password", credentials.password.value or "")):
         if any(character in "@/:" for character in value):
-            reader.complain(
+            reader.report_at_path(
                 ("zookeeper", "credentials", key),
                 f"the {key} cannot be written in a zk:// URL",
                 expected="none of the characters `@`, `/` and `:`",
@@ -363,7 +363,7 @@ def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         if host.has(Role.AGENT) and cluster.mesos.master.work_dir == cluster.agent(host).work_dir:
             agent_key = host.origin("work_dir")
             message = "master and agent of one host would share their work_dir"
-            reader.complain(
+            reader.report_at_path(
                 agent_key if reader.has_value(agent_key) else master_key, message, involved=(master_key, agent_key)
             )
 
@@ -371,7 +371,7 @@ def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         marathon_key = ("marathon", "zk_path")
         mesos_key = ("mesos", "zk_path")
         message = "Mesos and Marathon would share a path in ZooKeeper"
-        reader.complain(
+        reader.report_at_path(
             marathon_key if reader.has_value(marathon_key) else mesos_key, message, involved=(marathon_key, mesos_key)
         )
 
@@ -383,7 +383,7 @@ def _check_paths(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     ):
         if any(directory == volatile or directory.startswith(volatile + "/") for volatile in _VOLATILE_DIRECTORIES):
             message = f"{directory} is emptied by a reboot, but its contents must survive one"
-            reader.complain(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
+            reader.report_at_path(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
 
 
 def _check_alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -393,13 +393,13 @@ def _check_alerts(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     path, senders = ("monitoring", "alerts"), len(cluster.with_role(Role.MONITORING))
     if not senders:
         message = "no alert would be sent, because no host has the role monitoring"
-        reader.complain(
+        reader.report_at_path(
             path, message, involved=_list_role_keys(cluster.hosts), expected="that role on one or two hosts"
         )
     elif senders > 1 and not (cluster.secure and cluster.hardening.protect_monitoring):
         message = f"each alert will arrive {senders} times, because Alertmanagers talk to each other only with TLS"
         expected = "secure: true, and hardening.protect_monitoring: true"
-        reader.complain(path, message, severity=Severity.WARNING, expected=expected)
+        reader.report_at_path(path, message, severity=Severity.WARNING, expected=expected)
 
 
 def _list_service_directories(cluster: DeclaredCluster) -> list[tuple[KeyPath, str, Role]]:
@@ -453,7 +453,7 @@ def _check_system_directories(cluster: DeclaredCluster, reader: SettingsReader) 
         if directory in (*_VITAL_DIRECTORIES, *_SHARED_DIRECTORIES) and cluster.with_role(role):
             parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
             is_impossible = directory in ("/proc", "/sys") or (directory in vital and not runs_as_root)
-            reader.complain(
+            reader.report_at_path(
                 path,
                 f"{directory} belongs to the operating system",
                 severity=Severity.ERROR if is_impossible else Severity.WARNING,
@@ -469,16 +469,18 @@ def _check_per_host_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
     ):
         if len(cluster.with_role(role)) < 2:
             continue
-        for flag in _ONE_HOST_FLAGS:
+        for flag in _PER_HOST_FLAGS:
             if flag in flags:
                 message = f"every {program} would have the same `{flag}`"
-                reader.complain(("mesos", program, "flags", flag), message, involved=_list_role_keys(cluster.hosts))
+                reader.report_at_path(
+                    ("mesos", program, "flags", flag), message, involved=_list_role_keys(cluster.hosts)
+                )
 
     # The same mistake is possible in `host_settings`, where one section can apply to a named set of hosts.
-    key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
+    key_paths = [host.origin("flags", flag) for host in cluster.hosts for flag in _PER_HOST_FLAGS if flag in host.flags]
     for path, host_count in Counter(key_paths).items():
         if host_count > 1:
-            reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
+            reader.report_at_path(path, f"every agent of this set would have the same `{path[-1]}`")
 
 
 def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -488,7 +490,7 @@ def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     distribution = cluster.distribution
     if isinstance(distribution, Clusterd) and cluster.mesos.prefix != distribution.PREFIX:
         message = f"Clusterd's packages install to {distribution.PREFIX}"
-        reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
+        reader.report_at_path(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
 
     # Only the bundled runtime has KNOWN_FLAGS, which means that mesosctl knows all its flags.
     if not cluster.can(Capability.KNOWN_FLAGS):
@@ -496,7 +498,7 @@ def _check_clusterd(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         return
     for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_collect_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
-            reader.complain(
+            reader.report_at_path(
                 (*section, "flags", flag),
                 f"only Clusterd has the flag `{flag}`",
                 involved=(("distribution",),),
@@ -516,7 +518,9 @@ def _check_marathon_flags(cluster: DeclaredCluster, reader: SettingsReader) -> N
         if flag not in known:
             path = ("marathon", "flags", flag)
             near = find_closest_match(flag, known)
-            reader.complain(path, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
+            reader.report_at_path(
+                path, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near
+            )
 
 
 def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
@@ -532,7 +536,7 @@ def _check_isolators(cluster: DeclaredCluster, section: KeyPath, flags: dict[str
         if name not in ISOLATORS:
             near = find_closest_match(name, ISOLATORS)
             path = (*section, "flags", "isolation")
-            reader.complain(path, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
+            reader.report_at_path(path, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
 
 
 def _check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -549,7 +553,7 @@ def _check_ignored_flags(cluster: DeclaredCluster, reader: SettingsReader) -> No
     ):
         for flag, subject, reason in find_unsupported_flags(program, flags):
             message = f"the bundled runtime ignores {subject}: {reason}"
-            reader.complain(
+            reader.report_at_path(
                 (*section, "flags", flag), message, involved=(("distribution",),), severity=Severity.WARNING
             )
 
@@ -569,7 +573,7 @@ def _check_task_variables(
         variables = json.loads(text)
         if isinstance(variables, dict) and all(isinstance(value, str) for value in variables.values()):
             return
-    reader.complain(
+    reader.report_at_path(
         (*section, "flags", flag),
         f"agents ignore `{flag}`, because it is not a JSON object of strings",
         involved=(("distribution",),),
@@ -583,7 +587,7 @@ def _check_volume_retention(cluster: DeclaredCluster, reader: SettingsReader) ->
         message = (
             "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes immediately"
         )
-        reader.complain(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
+        reader.report_at_path(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
 
 
 def _check_task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -591,7 +595,7 @@ def _check_task_limits(cluster: DeclaredCluster, reader: SettingsReader) -> None
         message = "`tasks` has no effect: only the bundled agent has these settings"
         expected = "the flags isolation and container_logger in mesos.agent.flags instead"
         involved = (("distribution",),)
-        reader.complain(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
+        reader.report_at_path(("tasks",), message, expected=expected, involved=involved, severity=Severity.WARNING)
 
 
 def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -599,10 +603,10 @@ def _check_bundled_runtime_options(cluster: DeclaredCluster, reader: SettingsRea
     involved = (("distribution",),)
     if cluster.mesos.quick_detection and not cluster.can(Capability.QUICK_DETECTION):
         message = "`mesos.quick_detection` has no effect: only the bundled master has it"
-        reader.complain(("mesos", "quick_detection"), message, involved=involved, severity=Severity.WARNING)
+        reader.report_at_path(("mesos", "quick_detection"), message, involved=involved, severity=Severity.WARNING)
     if cluster.docker.live_restore and not cluster.can(Capability.DOCKER_RESTART):
         message = "`docker.live_restore` has no effect: only the bundled agent's tasks survive a restart of Docker"
-        reader.complain(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
+        reader.report_at_path(("docker", "live_restore"), message, involved=involved, severity=Severity.WARNING)
 
 
 def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -620,7 +624,7 @@ def _check_marathon_principal(cluster: DeclaredCluster, reader: SettingsReader) 
     if principal not in (None, authentication.marathon):
         message = f"Marathon would log in as `{principal}` with the secret of `{authentication.marathon}`"
         expected = "the principal of mesos.authentication.marathon, or no such flag"
-        reader.complain(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
+        reader.report_at_path(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
 
 
 def _check_group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -630,7 +634,7 @@ def _check_group_users(cluster: DeclaredCluster, reader: SettingsReader) -> None
     """
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
-        reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
+        reader.report_at_path(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
 
 
 def _check_task_separation(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -638,26 +642,28 @@ def _check_task_separation(cluster: DeclaredCluster, reader: SettingsReader) -> 
     hardening = cluster.hardening
     if hardening.no_new_privileges and not hardening.task_user:
         message = "tasks run as root, which has all privileges"
-        reader.complain(("hardening", "no_new_privileges"), message, expected="a hardening.task_user")
+        reader.report_at_path(("hardening", "no_new_privileges"), message, expected="a hardening.task_user")
     for key in ("no_new_privileges", "private_directories", "private_images"):
         if getattr(hardening, key) and not cluster.can(Capability.TASK_SEPARATION):
-            reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
+            reader.report_at_path(
+                ("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),)
+            )
 
 
 def _check_container_proxy(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if cluster.proxy.tools.containers and not cluster.can(Capability.CONTAINER_PROXY):
         message = "only the bundled agent passes the proxy to Docker tasks; set the variables in each app's `env`"
-        reader.complain(("proxy", "tools", "containers"), message, involved=(("distribution",),))
+        reader.report_at_path(("proxy", "tools", "containers"), message, involved=(("distribution",),))
 
 
 def _check_registry_logins(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report `docker.logins`, the credentials for Docker registries, if they would be exposed or overridden."""
     if cluster.docker.logins and not cluster.can(Capability.REGISTRY_LOGINS):
         message = "other distributions of Mesos show these logins among the agents' flags"
-        reader.complain(("docker", "logins"), message, expected="the bundled runtime")
+        reader.report_at_path(("docker", "logins"), message, expected="the bundled runtime")
     elif cluster.docker.logins and any("docker_config" in flags for flags in _collect_agent_flags(cluster).values()):
         message = "the agents' flag docker_config would replace these logins"
-        reader.complain(("docker", "logins"), message, expected="only one of the two")
+        reader.report_at_path(("docker", "logins"), message, expected="only one of the two")
 
 
 def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -673,7 +679,7 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     are_principals_known = authentication or not cluster.secure
     for admin in cluster.hardening.admin_credentials or ():
         if admin not in principals and are_principals_known:
-            reader.complain(
+            reader.report_at_path(
                 ("hardening", "admin_credentials"),
                 f"there is no credential for `{admin}`",
                 expected="a principal of mesos.authentication.credentials",
@@ -686,19 +692,19 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     for principal, secret in authentication.credentials.items():
         if any(character in '"\\' for character in secret.value or ""):
             message = f"the secret of `{principal}` has a quotation mark or a backslash"
-            reader.complain((*section, "credentials", principal), message)
+            reader.report_at_path((*section, "credentials", principal), message)
 
     for key, named_principal in (("agents", authentication.agents), ("marathon", authentication.marathon)):
         if named_principal and named_principal not in authentication.credentials:
             near = find_closest_match(named_principal, authentication.credentials)
             expected = "a principal of mesos.authentication.credentials"
-            reader.complain(
+            reader.report_at_path(
                 (*section, key), f"there is no credential for `{named_principal}`", expected=expected, suggestion=near
             )
 
     if authentication.frameworks and not authentication.marathon and cluster.with_role(Role.MARATHON):
         message = "frameworks need a credential, but none is set for Marathon"
-        reader.complain(
+        reader.report_at_path(
             section, message, involved=((*section, "marathon"), (*section, "frameworks")), expected="marathon: …"
         )
 
@@ -706,7 +712,9 @@ def _check_authentication(cluster: DeclaredCluster, reader: SettingsReader) -> N
     if authentication.operators != "none" and not operator_principals:
         message = "operators need a credential, but only those of agents and Marathon are defined"
         involved = ((*section, "operators"), (*section, "credentials"))
-        reader.complain((*section, "credentials"), message, involved=involved, expected="a principal for operators")
+        reader.report_at_path(
+            (*section, "credentials"), message, involved=involved, expected="a principal for operators"
+        )
 
 
 def _list_role_keys(hosts: tuple[Host, ...]) -> tuple[KeyPath, ...]:

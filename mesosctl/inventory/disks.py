@@ -35,7 +35,7 @@ def check_disks(
         for index, disk in enumerate(agent.disks):
             for message, expected in _find_disk_problems(disk, purpose_by_path, system_dirs):
                 # `origin` is the path of the inventory key from which this host gets its disks.
-                reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
+                reader.report_at_path((*host.origin("disks"), str(index)), message, expected=expected)
             purpose_by_path[disk.path] = "another disk"
 
 

@@ -5,7 +5,8 @@ cannot be edited safely, or would no longer describe a valid cluster. The error 
 
 An inventory gives its hosts in one of two forms, and the edits keep that form:
 
-- One list for each role, such as `masters: [10.0.0.11]`. Then `cluster.origins.has_lists` is true. A "list entry" has
+- One list for each role, such as `masters: [10.0.0.11]`. Then `cluster.origins.has_role_lists` is true. A "list entry"
+has
   the host's address, and may have a name, an SSH user and an SSH port.
 - The mapping `hosts`, with the settings of each host under its name.
 
@@ -28,9 +29,9 @@ from typing import Any
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
-from mesosctl.inventory.lists import name_of
+from mesosctl.inventory.lists import derive_host_name
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, find_list_key, find_list_keys
+from mesosctl.inventory.spec_lists import LISTS, ROLES_ON_MASTERS, find_list_key, find_list_keys
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Role
 from mesosctl.model.proxy import PROXY
@@ -61,7 +62,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     host, document = cluster.host(name), Document(data)
 
     where = f"from its lists and from {host_settings.KEY}" if document.value((host_settings.KEY,)) else "from its lists"
-    if not cluster.origins.has_lists:
+    if not cluster.origins.has_role_lists:
         lines = document.line_numbers(("hosts", name))
         where = f"in lines {lines[0]} to {lines[-1]}"
 
@@ -70,7 +71,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
         document = document.with_items(dict.fromkeys(list_paths, _make_host_replacer(host, lambda entry: [])))
         for section_path in _find_own_sections(document, host):
             document = document.without_key(section_path)
-        if not cluster.origins.has_lists:
+        if not cluster.origins.has_role_lists:
             document = document.without_key(("hosts", name))
         document = _preserve_host_names(document, cluster, leaving=name)
     return _validate_edit(cluster, document.data)
@@ -103,8 +104,8 @@ def with_successor(
         # If the old host has `ssh.address`, its port is forwarded by a gateway and leads only to that host. So the new
         # host must not inherit the port.
         inherited_port = None if host.ssh.address else entry.port
-        # `name_of` returns the default name for an address. A default name need not be written.
-        name = None if new == name_of(address) else new
+        # `derive_host_name` returns the default name for an address. A default name need not be written.
+        name = None if new == derive_host_name(address) else new
         new_entry = entry._replace(address=address, name=name, user=user or entry.user, port=port or inherited_port)
         return host_entry.format_entry(new_entry)
 
@@ -122,7 +123,7 @@ def with_successor(
         document = document.with_items(role_list_changes | set_list_changes)
         for section_path in _find_own_sections(document, host):
             document = _with_copy_of_settings(document, section_path, make_set_member(section_path[-1]), keep=keep)
-        if not cluster.origins.has_lists:
+        if not cluster.origins.has_role_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
         document = _preserve_host_names(document, cluster, leaving="" if keep else old)
     return _validate_edit(cluster, document.data)
@@ -140,7 +141,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         settings["ssh"] = {**settings.get("ssh", {}), "user": peer.ssh.user}
 
     with _refusing_unsafe_edits(path, f"put {member.name} back into it, and run this again"):
-        if not cluster.origins.has_lists:
+        if not cluster.origins.has_role_lists:
             # A recorded setting `address` came from the host's section in `host_settings`, which is still in the file.
             # That setting must not replace the address by which `hosts` lists the host.
             settings.pop("address", None)
@@ -153,7 +154,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
         # The inventory has lists. Add the host to the list of each of its roles.
         ssh = settings.pop("ssh", {})
         settings.pop("zookeeper_id", None)
-        name = None if member.name == name_of(member.address) else member.name
+        name = None if member.name == derive_host_name(member.address) else member.name
         list_entry = HostEntry(member.address, port=int(ssh.get("port", 0)) or None)
         # A host with its own SSH address is one of several behind a gateway. List it by the gateway's address and port,
         # with an explicit name.
@@ -164,7 +165,7 @@ def with_member(path: Path, data: bytes, member: Member, peer: Host | None = Non
             key = find_list_key(document.node(()), role)
             # Without a list of their own, ZooKeeper and Marathon run on the masters. Creating such a list with only
             # this host would take the role away from the other masters.
-            if key or role not in ON_THE_MASTERS:
+            if key or role not in ROLES_ON_MASTERS:
                 document = document.with_last_item(key or LISTS[role], item)
 
         # The host's remaining settings go into `host_settings`.
@@ -189,7 +190,9 @@ def require_zookeeper_ids(cluster: DeclaredCluster, data: bytes, members: Sequen
     servers = cluster.with_role(Role.ZOOKEEPER)
     with _refusing_unsafe_edits(cluster.path, "put the deleted hosts back into it, and run this again"):
         document = Document(data)
-        if cluster.origins.has_lists or all(document.value(("hosts", host.name, "zookeeper_id")) for host in servers):
+        if cluster.origins.has_role_lists or all(
+            document.value(("hosts", host.name, "zookeeper_id")) for host in servers
+        ):
             return
 
     recorded = {member.address: member.settings.get("zookeeper_id") for member in members}
@@ -409,7 +412,7 @@ def _preserve_host_names(document: Document, before: DeclaredCluster, *, leaving
     `before` is the cluster before the edit. `leaving` is the name of the host that the edit removes, or "".
     """
     after = read_bytes(document.data, before.path, require_secrets=False).cluster
-    if not (after and before.origins.has_lists):
+    if not (after and before.origins.has_role_lists):
         return document
 
     renamed = (host for host in before.hosts if host.name != leaving and not after.has_host(host.name))
@@ -482,7 +485,7 @@ def _validate_edit(before: DeclaredCluster, data: bytes) -> bytes:
         for host in loaded.cluster.hosts
         if old_ids.get(host.name, host.zookeeper_id) != host.zookeeper_id
     ]
-    if renumbered and not before.origins.has_lists:
+    if renumbered and not before.origins.has_role_lists:
         raise RefusedError(
             "ZooKeeper's ids follow the order of the hosts, and would change",
             fix=f"first set zookeeper_id explicitly for each host ({', '.join(renumbered)})",

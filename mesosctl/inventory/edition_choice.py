@@ -1,7 +1,8 @@
 """Chooses the edition of the defaults for a cluster whose inventory does not name one.
 
 An edition is a numbered set of default settings. The inventory's key `defaults` selects it, so `cluster.defaults` is
-the edition's number. `cluster.origins.omits_edition` is true if the inventory leaves the choice to this module.
+the edition's number. `cluster.origins.takes_edition_from_hosts` is true if the inventory leaves the choice to this
+module.
 
 A new cluster gets the latest edition, and the number is then written into the inventory. An existing cluster keeps its
 edition, so that neither a newer mesosctl nor an older checkout of the inventory changes its behaviour. For this purpose
@@ -30,7 +31,7 @@ def is_undecided(cluster: DeclaredCluster) -> bool:
 
     That is the case if the inventory names no edition, and this machine has no copy of the cluster's record.
     """
-    return cluster.origins.omits_edition and not ClusterState(cluster.state_dir).record.exists()
+    return cluster.origins.takes_edition_from_hosts and not ClusterState(cluster.state_dir).record.exists()
 
 
 def describe_assumption(cluster: DeclaredCluster) -> str:
@@ -48,7 +49,7 @@ def describe_assumption(cluster: DeclaredCluster) -> str:
 
 def choose_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with the latest edition if the cluster is new, and otherwise with its recorded edition."""
-    if not cluster.origins.omits_edition:
+    if not cluster.origins.takes_edition_from_hosts:
         return cluster
 
     if recorded_edition.is_new(cluster, facts):
@@ -74,8 +75,8 @@ def write_to_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     #
     # The first run also writes the cluster's name into the inventory. If the name is still missing, the first run was
     # killed too early, and this run takes its place. A host "is blank" if it has never been part of a cluster.
-    is_first_run = cluster.origins.is_unnamed or all(map(recorded_edition.is_blank, facts.values()))
-    lacks_edition = cluster.origins.omits_edition and number != FIRST
+    is_first_run = cluster.origins.is_unnamed or all(map(recorded_edition.is_unused_host, facts.values()))
+    lacks_edition = cluster.origins.takes_edition_from_hosts and number != FIRST
     if not (is_first_run and lacks_edition):
         return ""
 

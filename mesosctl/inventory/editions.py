@@ -43,7 +43,7 @@ Such an account's name may be `task_user` plus a hash of the group's name, and m
 
 
 @frozen()
-class Need:
+class Requirement:
     """A condition that a cluster must meet to get a default.
 
     `is_met` gets the cluster with the inventory's own settings, and with those defaults that come earlier in
@@ -63,7 +63,7 @@ class Default:
     """The path of the key in the inventory, with dots."""
     value: Any
     """The value in the type that the model has for it. The value of a flag is a string."""
-    needs: tuple[Need, ...] = ()
+    needs: tuple[Requirement, ...] = ()
     role: Role | None = None
     """The role that the default is for. A cluster without this role gets neither the default nor a note about it."""
 
@@ -89,53 +89,53 @@ def _has_usual_principal(cluster: DeclaredCluster) -> bool:
     return authentication is None or authentication.marathon in (None, "marathon")
 
 
-def _need_capability(capability: Capability) -> Need:
-    return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
+def _require_capability(capability: Capability) -> Requirement:
+    return Requirement(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
 
 
 # KNOWN_FLAGS is true only for the bundled runtime, which is mesosctl's own Mesos and Marathon. With another
 # distribution, mesosctl cannot tell from the inventory which Marathon runs, or which features that Marathon has.
-_KNOWN_MARATHON = _need_capability(Capability.KNOWN_FLAGS)
-_SUPPORTS_SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
-_SUPPORTS_INGRESS = Need(
+_KNOWN_MARATHON = _require_capability(Capability.KNOWN_FLAGS)
+_SUPPORTS_SECRETS = Requirement(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
+_SUPPORTS_INGRESS = Requirement(
     _KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles"
 )
-_HAS_MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
-_AGENTS_NEED_NO_SHARED_PASSWORD = Need(
+_HAS_MARATHON = Requirement(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
+_AGENTS_NEED_NO_SHARED_PASSWORD = Requirement(
     lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
     "every agent would need Marathon's only password",
 )
-_FREE_NETWORK = Need(_has_no_host_in_names_network, "a host has an address in names.network")
-_TASK_USER = Need(lambda cluster: bool(cluster.hardening.task_user), "that needs a hardening.task_user")
-_SHORT_TASK_USER = Need(
+_FREE_NETWORK = Requirement(_has_no_host_in_names_network, "a host has an address in names.network")
+_TASK_USER = Requirement(lambda cluster: bool(cluster.hardening.task_user), "that needs a hardening.task_user")
+_SHORT_TASK_USER = Requirement(
     lambda cluster: 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER,
     f"that needs a hardening.task_user of at most {LONGEST_TASK_USER} characters",
 )
-_USUAL_PRINCIPAL = Need(_has_usual_principal, "mesos.authentication.marathon sets another principal")
+_USUAL_PRINCIPAL = Requirement(_has_usual_principal, "mesos.authentication.marathon sets another principal")
 
 EDITIONS: Mapping[int, tuple[Default, ...]] = {
     1: (
         Default("secure", True),
         Default("hardening.admin_credentials", ()),
-        Default("hardening.protect_zookeeper_root", True, (_need_capability(Capability.CLOSE_ZOOKEEPER_ROOT),)),
+        Default("hardening.protect_zookeeper_root", True, (_require_capability(Capability.CLOSE_ZOOKEEPER_ROOT),)),
         Default("hardening.restrict_node_key", True),
         Default("hardening.task_user", "mesos-task"),
-        Default("hardening.group_users", True, (_need_capability(Capability.TASK_SEPARATION), _SHORT_TASK_USER)),
+        Default("hardening.group_users", True, (_require_capability(Capability.TASK_SEPARATION), _SHORT_TASK_USER)),
         Default("hardening.protect_monitoring", True),
-        Default("hardening.no_new_privileges", True, (_need_capability(Capability.TASK_SEPARATION), _TASK_USER)),
-        Default("hardening.private_directories", True, (_need_capability(Capability.TASK_SEPARATION),)),
-        Default("hardening.private_images", True, (_need_capability(Capability.TASK_SEPARATION),)),
+        Default("hardening.no_new_privileges", True, (_require_capability(Capability.TASK_SEPARATION), _TASK_USER)),
+        Default("hardening.private_directories", True, (_require_capability(Capability.TASK_SEPARATION),)),
+        Default("hardening.private_images", True, (_require_capability(Capability.TASK_SEPARATION),)),
         Default("firewall", FirewallMode.MANAGED),
-        Default("volume_retention", "7days", (_need_capability(Capability.TRASH),)),
-        Default("tasks.enforce_mem", True, (_need_capability(Capability.TASK_LIMITS),)),
-        Default("tasks.log_size", "10MB", (_need_capability(Capability.TASK_LIMITS),)),
-        Default("tasks.image_retention", "7days", (_need_capability(Capability.TASK_LIMITS),)),
-        Default("tasks.process_limit", 4096, (_need_capability(Capability.TASK_LIMITS),)),
-        Default("tasks.check_ports", True, (_need_capability(Capability.TASK_LIMITS),)),
+        Default("volume_retention", "7days", (_require_capability(Capability.TRASH),)),
+        Default("tasks.enforce_mem", True, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.log_size", "10MB", (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.image_retention", "7days", (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.process_limit", 4096, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.check_ports", True, (_require_capability(Capability.TASK_LIMITS),)),
         Default(
             "names.enabled",
             True,
-            (_need_capability(Capability.NAMES), _HAS_MARATHON, _AGENTS_NEED_NO_SHARED_PASSWORD, _FREE_NETWORK),
+            (_require_capability(Capability.NAMES), _HAS_MARATHON, _AGENTS_NEED_NO_SHARED_PASSWORD, _FREE_NETWORK),
         ),
         Default("ingress.private_ports", True, role=Role.INGRESS),
         Default("ingress.strict_headers", True, role=Role.INGRESS),
@@ -147,10 +147,10 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
     ),
     2: (
-        Default("mesos.quick_detection", True, (_need_capability(Capability.QUICK_DETECTION),)),
-        Default("tasks.enforce_cpus", True, (_need_capability(Capability.TASK_LIMITS),)),
-        Default("tasks.limit_swap", True, (_need_capability(Capability.TASK_LIMITS),)),
-        Default("docker.live_restore", True, (_need_capability(Capability.DOCKER_RESTART),)),
+        Default("mesos.quick_detection", True, (_require_capability(Capability.QUICK_DETECTION),)),
+        Default("tasks.enforce_cpus", True, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("tasks.limit_swap", True, (_require_capability(Capability.TASK_LIMITS),)),
+        Default("docker.live_restore", True, (_require_capability(Capability.DOCKER_RESTART),)),
         # Edition 1 sets this flag only for the bundled runtime, and edition 2 sets it for every distribution. A
         # Marathon that the operator has installed must not get the flag. Only the host knows who installed its
         # Marathon, so `tasks/marathon/flags.py` removes the flag again on such a host.

@@ -19,7 +19,7 @@ from mesosctl.model import DeclaredCluster, Host, ProxyUrl, Secret
 from mesosctl.model.ssh import SSH
 from mesosctl.settings.mask import Mask
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.references import LITERAL, holds_secret
+from mesosctl.settings.references import LITERAL, may_contain_secret
 from mesosctl.settings.section import Section
 from mesosctl.support.frozen import frozen
 
@@ -76,11 +76,11 @@ def list_effective_settings(cluster: DeclaredCluster, lines: Mapping[KeyPath, in
     settings: list[EffectiveSetting] = []
     for name, key in INVENTORY.keys.items():
         if name in component_settings:
-            settings += listing.list_value((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
+            settings += listing.list_settings_at((name,), component_settings[name], key.default, key.kind)  # type: ignore[index]
         elif name != "hosts" and hasattr(cluster, name):
-            settings += listing.list_value((name,), getattr(cluster, name), key.default, key.kind)
+            settings += listing.list_settings_at((name,), getattr(cluster, name), key.default, key.kind)
     for host in cluster.hosts:
-        settings += listing.list_host(host)
+        settings += listing.list_host_settings(host)
     return settings
 
 
@@ -92,7 +92,9 @@ class _Listing:
         self._lines = lines
         self._mask = Mask(cluster)
 
-    def list_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
+    def list_settings_at(
+        self, path: KeyPath, value: Any, default: Any, kind: object = None
+    ) -> Iterator[EffectiveSetting]:
         """Yield the setting at `path`. For a section, or a mapping such as `flags`, yield a setting for each of its
         keys.
 
@@ -103,14 +105,14 @@ class _Listing:
             for name, key in kind.keys.items():
                 attribute = key.field_name or name
                 if hasattr(value, attribute):
-                    yield from self.list_value((*path, name), getattr(value, attribute), key.default, key.kind)
+                    yield from self.list_settings_at((*path, name), getattr(value, attribute), key.default, key.kind)
         elif isinstance(value, Mapping) and value:
             for name, item in value.items():
-                yield from self.list_value((*path, name), item, None)
+                yield from self.list_settings_at((*path, name), item, None)
         else:
             yield self._make_setting(path, value, is_built_in=value == default, line=self._lines.get(path))
 
-    def list_host(self, host: Host) -> Iterator[EffectiveSetting]:
+    def list_host_settings(self, host: Host) -> Iterator[EffectiveSetting]:
         """Yield a host's address, roles, ZooKeeper id and SSH settings, and then its own agent settings."""
         path = ("hosts", host.name)
         line = self._lines.get(path)
@@ -144,7 +146,7 @@ class _Listing:
         key, origins = ".".join(path), self._cluster.origins
         parent_key = path[-2] if len(path) > 1 else None
         is_flag = parent_key in ("flags", "settings")
-        is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
+        is_secret = is_flag and (path[-1] in _JSON_FLAGS or may_contain_secret(path[-1], str(value)))
         shown_value = _HIDDEN if is_secret else self._to_json(value)
 
         left_out = [default for default in origins.left_out if default.key == key]

@@ -17,12 +17,14 @@ from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import DeclaredCluster
 
-HEAD = "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
+EXPORT_HEADER = (
+    "# Written from Ansible's variables by the playbook mesosctl.cluster.inventory, which brings it up to date.\n"
+)
 """The comment line that marks an exported inventory."""
 
 
 def is_exported(data: bytes) -> bool:
-    return HEAD.strip().encode() in data.splitlines()
+    return EXPORT_HEADER.strip().encode() in data.splitlines()
 
 
 def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
@@ -34,7 +36,7 @@ def make_reminder(before: DeclaredCluster, after: DeclaredCluster) -> str:
     return f"warning: playbooks do not read {after.path.name}. Before the next one runs, {steps}"
 
 
-def require_lost_hosts(path: Path, old_text: str, new_text: str) -> None:
+def refuse_dropping_lost_hosts(path: Path, old_text: str, new_text: str) -> None:
     """Raise RefusedError if a new export lacks any address that the existing file has in `lost_hosts`.
 
     With such an export, the next command would unblock those hosts.

@@ -120,11 +120,11 @@ def _collect_addresses(
             holders.append(by_name_or_address[address].name)
 
         if "hosts" in values:
-            reader.complain(
+            reader.report_at_path(
                 (KEY, name, "address"), "a set of hosts cannot share an address", expected="an entry for each host"
             )
         elif name in by_name_or_address and (others := set(holders) - {by_name_or_address[name].name}):
-            reader.complain((KEY, name, "address"), f"`{min(others)}` has the same address {address}")
+            reader.report_at_path((KEY, name, "address"), f"`{min(others)}` has the same address {address}")
         elif name in by_name_or_address:
             addresses[by_name_or_address[name].name] = address
     return addresses
@@ -153,7 +153,7 @@ def _resolve_members(
             yield from (by_name_or_address[word] for word in host_words)
             continue
 
-        reader.complain(
+        reader.report_at_path(
             (KEY, name, "hosts", str(index)) if is_set else (KEY, name),
             f"the inventory has no host `{unknown}`",
             involved=((KEY, name, "hosts"), ("hosts",)),
@@ -178,7 +178,7 @@ def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader:
             for setting, value in _flatten_settings(values):
                 is_conflict = in_layer.setdefault(setting, value) != value
                 if is_conflict:
-                    reader.complain(
+                    reader.report_at_path(
                         (*entry_path, *setting),
                         f"`{host.name}` already has another `{'.'.join(setting)}` from `{'.'.join(origins[setting])}`",
                         expected="one value; a host's own entry overrides those of its sets",
@@ -204,16 +204,16 @@ def _flatten_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
             yield (key,), values[key]
 
 
-def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def check_host_settings(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report the settings of hosts that would have no effect, or that cannot differ between hosts."""
     for host in cluster.hosts:
         _check_role(host, reader)
         for flag in filter(_CLUSTER_WIDE_FLAG.fullmatch, host.flags):
             message = f"`{flag}` must be the same on all agents"
-            reader.complain(host.origin("flags", flag), message, expected="this flag in mesos.agent.flags")
+            reader.report_at_path(host.origin("flags", flag), message, expected="this flag in mesos.agent.flags")
         if (host.zone or host.region) and "domain" in cluster.agent(host).flags:
             message = "the flag `domain` would replace the host's zone and region"
-            reader.complain(host.origin("flags", "domain"), message, expected="only one of the two")
+            reader.report_at_path(host.origin("flags", "domain"), message, expected="only one of the two")
     _check_regions(cluster, reader)
 
 
@@ -228,7 +228,7 @@ def _check_role(host: Host, reader: SettingsReader) -> None:
         # inventories may have them, so they must stay valid.
         is_tolerated = top_level_key == "hosts" and name in ("attributes", "resources")
         if name not in _KEYS_FOR_ANY_ROLE and not is_tolerated:
-            reader.complain(key_path, f"`{name}` is a setting of agents, and `{host.name}` is not an agent")
+            reader.report_at_path(key_path, f"`{name}` is a setting of agents, and `{host.name}` is not an agent")
 
 
 def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
@@ -242,7 +242,7 @@ def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if len(master_regions) > 1:
         message = f"the masters are in several regions: {', '.join(sorted(master_regions))}"
         *_, last_master = master_regions.values()
-        reader.complain(last_master.origin("region"), message, expected="one region, with several zones")
+        reader.report_at_path(last_master.origin("region"), message, expected="one region, with several zones")
 
     masters_need_no_region = cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE)
     if masters_need_no_region or master_regions or "domain" in cluster.mesos.master.flags:
@@ -251,4 +251,4 @@ def _check_regions(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     if len(agent_regions) > 1:
         message = "the agents are in several regions, so the masters need one too"
         *_, last_agent = agent_regions.values()
-        reader.complain(last_agent.origin("region"), message, expected="a `region` for the masters")
+        reader.report_at_path(last_agent.origin("region"), message, expected="a `region` for the masters")

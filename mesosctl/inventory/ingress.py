@@ -16,7 +16,7 @@ _DUPLICATES_A_WEEK = 5
 """How many certificates Let's Encrypt issues in a week for the same name."""
 
 
-def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def check_ingress_settings(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     settings = cluster.settings(Ingress)
     _check_prerequisites(cluster, settings, reader)
     _check_acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
@@ -29,26 +29,26 @@ def _check_prerequisites(cluster: DeclaredCluster, settings: Ingress, reader: Se
     # Problems with the role itself point to the `roles` of the first host that has it.
     roles_key = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
-        reader.complain(roles_key, "an ingress without Marathon: no host has the role marathon")
+        reader.report_at_path(roles_key, "an ingress without Marathon: no host has the role marathon")
     if settings.domains and not cluster.secure:
         message = "only a secured cluster has an authority that can issue a certificate for `domains`"
-        reader.complain(("ingress", "domains"), message, expected="secure: true, or ingress.certificates")
+        reader.report_at_path(("ingress", "domains"), message, expected="secure: true, or ingress.certificates")
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "the ingress will get Marathon's only password, because the cluster is not secured"
-        reader.complain(roles_key, message, severity=Severity.WARNING, expected="secure: true")
+        reader.report_at_path(roles_key, message, severity=Severity.WARNING, expected="secure: true")
 
 
 def _check_acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
     """Report ACME without consent to its terms, and warn if the ingress hosts exceed Let's Encrypt's rate limit."""
     if settings.acme and not settings.acme.accept_terms:
         message = "an ACME server issues certificates only if you agree to its terms of service"
-        reader.complain(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
+        reader.report_at_path(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
     if settings.acme and settings.acme.directory == LETS_ENCRYPT and host_count > _DUPLICATES_A_WEEK:
         message = (
             f"each of the {host_count} ingress hosts orders its own certificates, but Let's Encrypt issues only "
             f"{_DUPLICATES_A_WEEK} a week for a name, so some hosts will wait for days"
         )
-        reader.complain(("ingress", "acme"), message, severity=Severity.WARNING)
+        reader.report_at_path(("ingress", "acme"), message, severity=Severity.WARNING)
 
 
 def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
@@ -59,10 +59,10 @@ def _check_certificates(settings: Ingress, reader: SettingsReader) -> None:
             continue
         path = ("ingress", "certificates", str(index))
         if flaw := find_chain_flaw(secret.value):
-            reader.complain(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
+            reader.report_at_path(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
         elif flaw := find_missing_issuer(secret.value):
             message = f"{secret.reference} {flaw.description}"
-            reader.complain(path, message, severity=Severity.WARNING, expected=flaw.expected)
+            reader.report_at_path(path, message, severity=Severity.WARNING, expected=flaw.expected)
 
 
 def _check_trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
@@ -70,4 +70,6 @@ def _check_trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
         if network.endswith("/0"):
             message = f"{network} trusts every client to state its own address, which defeats all lists of networks"
             path = ("ingress", "trusted_proxies", str(index))
-            reader.complain(path, message, severity=Severity.WARNING, expected="the addresses of your load balancers")
+            reader.report_at_path(
+                path, message, severity=Severity.WARNING, expected="the addresses of your load balancers"
+            )

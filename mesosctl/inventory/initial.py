@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inventory import editions
-from mesosctl.inventory.lists import name_of
+from mesosctl.inventory.lists import derive_host_name
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import COMPONENT_SECTIONS, INVENTORY
 from mesosctl.inventory.yaml_text import format_comment, format_flow
@@ -119,7 +119,7 @@ def _name_hosts(entries: Sequence[HostEntry], *, are_named_after_address: bool) 
     hosts = []
     for entry in entries:
         is_numbered = entry.has_ip_address and not are_named_after_address
-        name = entry.name or (free_name(taken) if is_numbered else name_of(entry.address))
+        name = entry.name or (choose_free_name(taken) if is_numbered else derive_host_name(entry.address))
         taken.add(name)
         hosts.append(GivenHost(name, entry.address, entry.user or "root", entry.port or 22))
 
@@ -232,7 +232,7 @@ def _parse_argument(kind: Text, text: str, argument: str) -> str:
     return value
 
 
-def free_name(taken: set[str]) -> str:
+def choose_free_name(taken: set[str]) -> str:
     """Return the first of node1, node2 and so on that is not taken."""
     number = 1
     while f"node{number}" in taken:

@@ -24,10 +24,10 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         (("mesos", "master", "limits"), cluster.mesos.master.limits, MASTER_LIMITS),
     ):
         if chosen and not cluster.can(Capability.INPUT_LIMITS):
-            reader.complain(path, "only the bundled runtime has these limits", involved=(("distribution",),))
+            reader.report_at_path(path, "only the bundled runtime has these limits", involved=(("distribution",),))
         adjustable = [limit.name for limit in limits if not limit.is_fixed]
         for name in (name for name in chosen if name not in adjustable):
-            reader.complain(
+            reader.report_at_path(
                 (*path, name),
                 f"`{name}` is not a limit that can be set",
                 expected=f"one of {', '.join(adjustable)}",

@@ -15,7 +15,7 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.gateways import forwarded_name
-from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS
+from mesosctl.inventory.spec_lists import LISTS, ROLES_ON_MASTERS
 from mesosctl.model import MarathonSettings, Mesos, Role, Zookeeper
 from mesosctl.settings import host_entry
 from mesosctl.settings.host_entry import HostEntry
@@ -34,7 +34,7 @@ class _Mention(NamedTuple):
 
 
 @dataclass(slots=True)
-class _Listed:
+class _ListedHost:
     """A host with everything that its entries say about it, and the position of its first entry in the file."""
 
     entry: HostEntry
@@ -42,7 +42,7 @@ class _Listed:
     roles: set[Role] = field(default_factory=set)
 
 
-def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
+def convert_lists_to_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
     """Remove the lists from an inventory's values, and return the values that `hosts` would have, by host name.
 
     The position of each host's first entry is recorded in `reader`, so that later problems with the host point to that
@@ -64,7 +64,9 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     for listed in sorted(_merge_mentions(mentions, gateways, reader), key=_make_sort_key):
         entry = listed.entry
         is_forwarded = entry.address.lower() in gateways
-        name = entry.name or (forwarded_name(entry.address, entry.port) if is_forwarded else name_of(entry.address))
+        name = entry.name or (
+            forwarded_name(entry.address, entry.port) if is_forwarded else derive_host_name(entry.address)
+        )
         if name in hosts:
             message = f"`{name}` is the name of two hosts, {hosts[name]['address']} and {entry.address}"
             reader.error(listed.mark, message, expected="a different name for each host")
@@ -79,7 +81,7 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     return hosts
 
 
-def name_of(address: str) -> str:
+def derive_host_name(address: str) -> str:
     """Return the default name of a host, which is its address.
 
     A name cannot contain colons, so the IPv6 address 2001:db8::1 becomes ip-2001-db8--1.
@@ -184,12 +186,14 @@ def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsRea
             reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
 
 
-def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader) -> list[_Listed]:
+def _merge_mentions(
+    mentions: Sequence[_Mention], gateways: Collection[str], reader: SettingsReader
+) -> list[_ListedHost]:
     """Merge the entries into hosts.
 
     Entries belong to the same host if they have the same address or, behind a gateway, the same address and port.
     """
-    hosts: dict[tuple[str, int | None], _Listed] = {}
+    hosts: dict[tuple[str, int | None], _ListedHost] = {}
     entries = host_entry.resolve_named_entries([mention.entry for mention in mentions])
     for (mark, role, _), entry in zip(mentions, entries, strict=True):
         address = entry.address.lower()
@@ -197,7 +201,7 @@ def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], rea
             reader.error(mark, f"{entry.address} leads to several hosts", expected="its SSH port too")
             continue
 
-        listed = hosts.setdefault((address, entry.port if address in gateways else None), _Listed(entry, mark))
+        listed = hosts.setdefault((address, entry.port if address in gateways else None), _ListedHost(entry, mark))
         if role in listed.roles:
             reader.warning(mark, f"{entry.address} is listed twice in `{LISTS[role]}`")
         listed.roles.add(role)
@@ -207,14 +211,14 @@ def _merge_mentions(mentions: Sequence[_Mention], gateways: Collection[str], rea
             reader.error(mark, wrong.message, expected=wrong.expected)
 
     # If the inventory has no list for ZooKeeper or for Marathon, the masters get that role.
-    implied = [role for role in ON_THE_MASTERS if not reader.has_value((LISTS[role],))]
+    implied = [role for role in ROLES_ON_MASTERS if not reader.has_value((LISTS[role],))]
     for listed in hosts.values():
         if Role.MASTER in listed.roles:
             listed.roles.update(implied)
     return list(hosts.values())
 
 
-def _make_sort_key(listed: _Listed) -> tuple[bool, int, int, str, int]:
+def _make_sort_key(listed: _ListedHost) -> tuple[bool, int, int, str, int]:
     """Return a key that sorts the servers (masters, ZooKeeper and Marathon) first, and then by address and port.
 
     An address that is a host name counts as IP version 0, so names come before IP addresses.

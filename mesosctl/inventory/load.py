@@ -17,14 +17,14 @@ from mesosctl.inventory.checks import check_cluster
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, find_key_path
 from mesosctl.inventory.spec_lists import normalize_list_keys
-from mesosctl.model import NOTHING, DeclaredCluster, learned
+from mesosctl.model import EMPTY_MAPPING, DeclaredCluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
-from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
+from mesosctl.settings.reader import KeyPath, RawProblem, SettingsReader
 from mesosctl.settings.yaml_parser import parse_yaml
 from mesosctl.support.frozen import frozen
-from mesosctl.support.text import as_it_looks, find_invisible_characters
+from mesosctl.support.text import find_invisible_characters, normalize_invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE_REPORTS = 10
@@ -110,7 +110,7 @@ def read_bytes(
     require_logins: bool = False,
     uses_proxy: bool = True,
     copies_secrets: bool = True,
-    alone: Mapping[str, str] = NOTHING,
+    alone: Mapping[str, str] = EMPTY_MAPPING,
 ) -> Loaded:
     """Like `read`, but for `data`, which is the present or future content of the file `path`.
 
@@ -138,7 +138,7 @@ def read_bytes(
             for character in invisible
         ]
         without_invisible = read_bytes(
-            as_it_looks(source.text).encode(),
+            normalize_invisible_characters(source.text).encode(),
             path,
             require_secrets=require_secrets,
             require_logins=require_logins,
@@ -152,10 +152,10 @@ def read_bytes(
         # because the other errors would mislead.
         disappeared_errors = errors - {problem.message for problem in without_invisible.errors}
         if disappeared_errors:
-            found_problems = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in invisible_reports]
+            found_problems = [RawProblem(Severity.ERROR, mark, message) for mark, message in invisible_reports]
         else:
             # The character may be intended, as in a password.
-            found_problems += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in invisible_reports]
+            found_problems += [RawProblem(Severity.WARNING, mark, message) for mark, message in invisible_reports]
 
     # Add the file's path and the quoted line to each problem.
     problems = source.place_problems(found_problems)
@@ -180,7 +180,7 @@ def _parse_cluster(
 
         # If the error is a known mistake, its explanation replaces all of the parser's messages.
         *_, syntax_error = reader.findings
-        if mistake := other_formats.explain(text, syntax_error.mark):
+        if mistake := other_formats.explain_syntax_error(text, syntax_error.mark):
             reader.findings = {mistake: None}  # a dict that serves as an ordered set
         return None
 
@@ -196,7 +196,7 @@ def _parse_cluster(
     cluster = assemble_cluster(values, path, reader)
     check_cluster(cluster, reader)
     # Add what earlier commands have found out about the hosts, and have saved in the cluster's state folder.
-    return learned.apply_to(cluster, learned.read(ClusterState(cluster.state_dir)))
+    return learned.apply_learned(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 
 def _make_unreadable_result(path: Path, message: str) -> Loaded:

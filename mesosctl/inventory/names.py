@@ -23,14 +23,14 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     key, disabled = ("names", "enabled"), "enabled: false"
     if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"
-        reader.complain(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=disabled)
+        reader.report_at_path(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=disabled)
         return
 
     if not cluster.with_role(Role.MARATHON):
-        reader.complain(key, "names need Marathon, and no host has the role marathon", expected=disabled)
+        reader.report_at_path(key, "names need Marathon, and no host has the role marathon", expected=disabled)
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "every agent would need Marathon's only password, because the cluster is not secured"
-        reader.complain(key, message, involved=(("secure",),), expected=f"secure: true, or {disabled}")
+        reader.report_at_path(key, message, involved=(("secure",),), expected=f"secure: true, or {disabled}")
 
     network = IPv4Network(cluster.names.network)
     for host in cluster.hosts:
@@ -38,5 +38,5 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         with suppress(ValueError):
             if ip_address(host.address) in network:
                 message = f"names.network {network} has the address of `{host.name}`"
-                reader.complain(key, message, expected="a names.network that the hosts do not use")
+                reader.report_at_path(key, message, expected="a names.network that the hosts do not use")
                 break

@@ -13,7 +13,7 @@ from mesosctl.inventory.spec_lists import LISTS, suggest_entry
 from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.settings.host_range import NUMBER_RANGE
 from mesosctl.settings.nodes import Mark
-from mesosctl.settings.reader import UnplacedProblem
+from mesosctl.settings.reader import RawProblem
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")
 _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
@@ -24,7 +24,7 @@ _LIST_KEYS_BY_WORD = {str(role): key for role, key in LISTS.items()} | {
 """For each word that may occur in the name of an Ansible group, the key of mesosctl's list, such as `agents`."""
 
 
-def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
+def explain_syntax_error(text: str, syntax_error: Mark) -> RawProblem | None:
     """Return the known mistake that caused a syntax error, or None if the cause is not recognized.
 
     `syntax_error` is the line and column at which the parser failed.
@@ -35,14 +35,14 @@ def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
     first_number = min(content, default=None)
     if first_number is not None and _SECTION.fullmatch(content[first_number]):
         message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
-        return UnplacedProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
+        return RawProblem(Severity.ERROR, Mark(first_number, 1), message, _suggest_lists(list(content.values())))
 
     # Look for a range such as `web[1:3]` at the position of the error.
     for word in re.finditer(rf"[\w.@-]+{NUMBER_RANGE}[\w.:-]*", lines.get(syntax_error.line, "")):
         if word.start() < syntax_error.column <= word.end():
             message = "YAML needs quotes around a range inside `[…]`"
             place = Mark(syntax_error.line, word.start() + 1)
-            return UnplacedProblem(Severity.ERROR, place, message, suggestion=format_flow(word[0]))
+            return RawProblem(Severity.ERROR, place, message, suggestion=format_flow(word[0]))
     return None
 
 

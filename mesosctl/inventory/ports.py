@@ -16,7 +16,7 @@ from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.ports import ZOOKEEPER_PORT_SETTINGS, Port, is_port, list_listening_ports
 
 
-def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
+def check_ports(cluster: DeclaredCluster, reader: SettingsReader) -> None:
     """Report invalid ports in `zookeeper.settings`, and all port conflicts on the hosts.
 
     Two services with the same port are reported once, with the hosts on which they clash.
@@ -25,7 +25,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         value = cluster.zookeeper.settings.get(name)
         if value is not None and not is_port(value):
             path = ("zookeeper", "settings", name)
-            reader.complain(path, f"`{name}` is not a port", expected="a whole number from 1 to 65535")
+            reader.report_at_path(path, f"`{name}` is not a port", expected="a whole number from 1 to 65535")
 
     clashes: dict[tuple[Port, Port], list[str]] = {}
     for host in cluster.hosts:
@@ -41,7 +41,7 @@ def check(cluster: DeclaredCluster, reader: SettingsReader) -> None:
         is_only_first_set = not reader.has_value(second.path) and reader.has_value(first.path)
         culprit = first if is_only_first_set else second
         shown_hosts = ", ".join(host_names[:3]) + (f" and {len(host_names) - 3} more" if len(host_names) > 3 else "")
-        reader.complain(
+        reader.report_at_path(
             culprit.path,
             f"{first.what} and {second.what} would both use port {first.number} on {shown_hosts}",
             involved=(first.path, second.path, *(("hosts", name, "roles") for name in host_names)),
@@ -56,10 +56,10 @@ def _list_listening_ports(cluster: DeclaredCluster, host: Host, reader: Settings
     so this function fills in the right key.
     """
     for port in list_listening_ports(cluster, host):
-        yield replace(port, path=ssh_path(host, "port", reader)) if port.program == "sshd" else port
+        yield replace(port, path=locate_ssh_setting(host, "port", reader)) if port.program == "sshd" else port
 
 
-def ssh_path(host: Host, key: str, reader: SettingsReader) -> KeyPath:
+def locate_ssh_setting(host: Host, key: str, reader: SettingsReader) -> KeyPath:
     """Return the path of the key that decides an SSH setting of a host: the host's own key, or else the shared one."""
     host_path = ("hosts", host.name, "ssh", key)
     return host_path if reader.has_value(host_path) else ("ssh", key)
@@ -76,4 +76,4 @@ def _check_offered_ports(cluster: DeclaredCluster, host: Host, taken: dict[int, 
     for number, port in sorted(taken.items()):
         if any(low <= number <= high for low, high in ranges):
             message = f"the ports offered to tasks include {number}, on which {port.what} listens"
-            reader.complain(path, message, involved=(port.path,), severity=Severity.WARNING)
+            reader.report_at_path(path, message, involved=(port.path,), severity=Severity.WARNING)

@@ -22,11 +22,11 @@ def json_schema() -> dict[str, Any]:
         section["items"] = schema["properties"][LISTS[role]]["items"]
 
     # An inventory has either `hosts` or lists of hosts by role.
-    has_lists = {"anyOf": [{"required": [word]} for key in KEYS for word in (key.name, *key.synonyms)]}
+    has_role_lists = {"anyOf": [{"required": [word]} for key in KEYS for word in (key.name, *key.synonyms)]}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "title": "mesosctl inventory",
         **schema,
         "type": "object",
-        "oneOf": [{"required": ["hosts"]}, has_lists],
+        "oneOf": [{"required": ["hosts"]}, has_role_lists],
     }

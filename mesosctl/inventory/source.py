@@ -1,6 +1,6 @@
 """Decodes the text of an inventory file, and attaches the faulty line to each problem that was found in it.
 
-The checks report an `UnplacedProblem`, which has only a message and a position (a `Mark`, with line and column). This
+The checks report an `RawProblem`, which has only a message and a position (a `Mark`, with line and column). This
 module turns it into an `InventoryProblem`, which also has the file's path and the text of the line. Error messages
 quote that line, so anything in it that may be a secret is masked first.
 """
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
-from mesosctl.settings.reader import SettingsReader, UnplacedProblem
+from mesosctl.settings.reader import RawProblem, SettingsReader
 from mesosctl.support.text import decode_text
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
@@ -59,12 +59,12 @@ class Source:
         if not illegal:
             self.text = text
 
-    def place_problems(self, unplaced_problems: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
+    def place_problems(self, unplaced_problems: Iterable[RawProblem]) -> tuple[InventoryProblem, ...]:
         """Return the problems in the order of the file, each completed with the file's path and its masked line."""
         problems = [self._place_problem(unplaced) for unplaced in unplaced_problems]
         return tuple(sorted(problems, key=lambda problem: (problem.line, problem.column, problem.message)))
 
-    def _place_problem(self, unplaced: UnplacedProblem) -> InventoryProblem:
+    def _place_problem(self, unplaced: RawProblem) -> InventoryProblem:
         """Return one problem with the text of its line, in which secrets are masked.
 
         If the problem's position lies outside the text, the nearest position inside the text is used.

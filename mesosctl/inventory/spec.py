@@ -15,7 +15,7 @@ from mesosctl.inventory import host_settings, spec_lists
 from mesosctl.model import DeclaredCluster, Role, Ssh
 from mesosctl.model.proxy import NO_PROXY
 from mesosctl.model.ssh import SSH
-from mesosctl.settings.fields import NOTHING, Key, collect_keys
+from mesosctl.settings.fields import EMPTY_MAPPING, Key, collect_keys
 from mesosctl.settings.section import Section
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
@@ -54,7 +54,7 @@ _HOST_SETTINGS_KEY = Key(
     host_settings.KEY,
     host_settings.HOST_SETTINGS,
     "Settings of single hosts, and of named sets of hosts, that differ from `mesos.agent`.",
-    default=NOTHING,
+    default=EMPTY_MAPPING,
     example="{databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}",
 )
 _NO_PROXY_KEY = Key(

@@ -30,7 +30,7 @@ LISTS = {
     Role.MONITORING: "monitors",
 }
 """The name of the key that lists the hosts of each role."""
-ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
+ROLES_ON_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
 """The roles that the masters get if the inventory has no list for them."""
 ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
 """The roles whose name is also the key of a section of settings, such as `ingress`.
@@ -112,7 +112,7 @@ KEYS = (
 )
 
 
-def are_used(reader: SettingsReader) -> bool:
+def uses_role_lists(reader: SettingsReader) -> bool:
     """Whether the inventory has any list of hosts, valid or not."""
     return any(reader.has_value((key,)) or reader.is_invalid((key,)) for key in LISTS.values())
 

@@ -10,8 +10,8 @@ Labs need root. They also need a running Docker engine, or the programs to start
 from mesosctl.distribution.debian import Release
 from mesosctl.lab.hosts import Lab, LabError, LabHost
 from mesosctl.lab.image import ImageKind
-from mesosctl.lab.lifecycle import down, find, labs, up
+from mesosctl.lab.lifecycle import down, find, list_labs, up
 from mesosctl.lab.load import load
 from mesosctl.lab.user_image import UserImage
 
-__all__ = ["ImageKind", "Lab", "LabError", "LabHost", "Release", "UserImage", "down", "find", "labs", "load", "up"]
+__all__ = ["ImageKind", "Lab", "LabError", "LabHost", "Release", "UserImage", "down", "find", "list_labs", "load", "up"]

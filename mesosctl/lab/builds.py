@@ -112,7 +112,7 @@ def has_image(docker: DockerEngine, tag: str) -> bool:
     return bool(docker.run("images", "--quiet", tag))
 
 
-def remove_outdated(docker: DockerEngine, repository: str, current: set[str]) -> None:
+def remove_outdated_images(docker: DockerEngine, repository: str, current: set[str]) -> None:
     """Delete the images in `repository` whose tags are not in `current`.
 
     Docker refuses to delete an image that a lab still uses. The next build tries again.

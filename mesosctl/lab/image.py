@@ -29,7 +29,7 @@ from mesosctl.lab.builds import (
     list_local_certificates,
     read_lab_file,
     recipe_hash,
-    remove_outdated,
+    remove_outdated_images,
     run_step,
 )
 from mesosctl.lab.docker import INSTALL_COMMAND, DockerEngine
@@ -108,7 +108,7 @@ def ensure_debian_image(
         _build_baked(docker, tags, source, progress)
 
     current = {tag for release in Release for tag in compute_tags(replace(source, release=release)).values()}
-    remove_outdated(docker, REPOSITORY, current)
+    remove_outdated_images(docker, REPOSITORY, current)
     return tags[kind]
 
 
@@ -135,7 +135,7 @@ def ensure_nginx(docker: DockerEngine, progress: Progress) -> str:
             _build_plain(docker, plain, source, progress)
         progress("building the image of nginx (once)")
         build_image(docker, tag, recipe.encode(), progress)
-        remove_outdated(docker, NGINX, {tag})
+        remove_outdated_images(docker, NGINX, {tag})
     return tag
 
 

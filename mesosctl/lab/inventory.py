@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mesosctl.model import Role
 
-SERVERS = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
+LAB_SERVER_ROLES = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
 
 
 def assign_roles(count: int) -> list[tuple[Role, ...]]:
@@ -22,8 +22,8 @@ def assign_roles(count: int) -> list[tuple[Role, ...]]:
     """
     servers = 3 if count >= 3 else 1
     if count == servers:
-        return [(*SERVERS, Role.AGENT)] * servers
-    return [SERVERS] * servers + [(Role.AGENT,)] * (count - servers)
+        return [(*LAB_SERVER_ROLES, Role.AGENT)] * servers
+    return [LAB_SERVER_ROLES] * servers + [(Role.AGENT,)] * (count - servers)
 
 
 def render_lab_inventory(

@@ -54,7 +54,7 @@ ff02::2\tip6-allrouters
 """/etc/hosts as the installers of Debian and Ubuntu leave it."""
 
 
-def labs() -> list[Lab]:
+def list_labs() -> list[Lab]:
     """Return all labs on this machine, including incomplete ones. Raises RefusedError if it cannot run labs."""
     docker = find_running_engine()
     return [_inspect_lab(docker, name) for name in _list_lab_names(docker)] if docker else []

@@ -20,7 +20,7 @@ from mesosctl.lab.builds import (
     list_local_certificates,
     read_lab_file,
     recipe_hash,
-    remove_outdated,
+    remove_outdated_images,
 )
 from mesosctl.lab.docker import DockerEngine, DockerError, make_tar_archive
 from mesosctl.lab.image import SERVER_PACKAGES
@@ -66,7 +66,7 @@ def ensure_host_image(docker: DockerEngine, image: UserImage, progress: Progress
     BUILD_LOG.unlink(missing_ok=True)
     proxy_options = [f"--build-arg={name}" for name in PROXY_VARIABLES if name in os.environ]
     build_image(docker, tag, build_context, progress, proxy_options)
-    remove_outdated(docker, repository, {tag})
+    remove_outdated_images(docker, repository, {tag})
     return tag
 
 

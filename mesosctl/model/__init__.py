@@ -27,14 +27,14 @@ from mesosctl.model.ssh import NODE_KEY, SCRIPTS_SSH_CONFIG, Keys, Ssh
 from mesosctl.model.system import FirewallMode, Java, Limits, SelinuxMode, Time
 from mesosctl.model.task_limits import TaskLimits
 from mesosctl.model.zookeeper import Autopurge, Credentials, TlsPhase, Zookeeper
-from mesosctl.settings.fields import NOTHING
+from mesosctl.settings.fields import EMPTY_MAPPING
 from mesosctl.settings.values import ProxyUrl, Secret
 
 __all__ = [
+    "EMPTY_MAPPING",
     "LISTED_ROLES",
     "MOVING",
     "NODE_KEY",
-    "NOTHING",
     "SCRIPTS_SSH_CONFIG",
     "AnyCluster",
     "Authentication",

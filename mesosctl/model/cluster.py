@@ -44,7 +44,7 @@ from mesosctl.model.users import Users
 from mesosctl.model.vault import METRICS, NAMES, Vault, agent_principal
 from mesosctl.model.zookeeper import Zookeeper
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import DURATION
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, one_of
 from mesosctl.settings.references import LITERAL, MARATHON_SECRETS
@@ -114,7 +114,7 @@ class DeclaredCluster:
         metadata=inventory_key(
             MapOf(form.HOST_NAME, Overrides(HOST), "a mapping of host names to addresses and roles"),
             "The hosts by name, each with its roles.",
-            key_default=NOTHING,
+            key_default=EMPTY_MAPPING,
             example="{node1: {roles: [master]}}",
         )
     )

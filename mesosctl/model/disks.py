@@ -67,5 +67,5 @@ class Disk:
     """In megabytes."""
 
 
-DISKS = ListOf(Section(Disk), example="{path: /mnt/db, type: mount}", is_phrase=True)
+DISKS = ListOf(Section(Disk), example="{path: /mnt/db, type: mount}", items_are_phrases=True)
 DISKS_EXAMPLE = "[{path: /mnt/db, type: mount}, {path: /srv/volumes, type: path, size: 200GB}]"

@@ -1,7 +1,7 @@
 """The inventory's section `docker`: the Docker engine of the agents, and the registries that it pulls images from.
 
 Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
-default `NOTHING` is an empty mapping. The "bundled runtime" is mesosctl's own implementation of Mesos.
+default `EMPTY_MAPPING` is an empty mapping. The "bundled runtime" is mesosctl's own implementation of Mesos.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, ListOf, MapOf, one_of
 from mesosctl.settings.references import COPIED_SECRET
 from mesosctl.settings.section import Section
@@ -53,7 +53,7 @@ class DockerSettings:
         example="https://mirror.example.com/docker/gpg",
     )
     logins: Mapping[str, RegistryLogin] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(form.REGISTRY, Section(RegistryLogin), "a mapping of registries to logins"),
         "Logins with which agents pull images, by registry; Docker Hub is docker.io. Needs the bundled runtime.",
         example="{registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}",
@@ -68,7 +68,7 @@ class DockerSettings:
         example="[https://mirror.example.com:5000]",
     )
     authorities: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(form.REGISTRY, form.AUTHORITIES, "a mapping of registries to files with certificates"),
         "For a registry or mirror with a private certificate authority, the file with that authority.",
         example="{registry.example.com: registry-ca.pem}",

@@ -17,7 +17,7 @@ from mesosctl.model.mesos import CONTAINERIZERS
 from mesosctl.model.ssh import SSH, Ssh
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import Choice, Integer, ListOf, MapOf
 from mesosctl.settings.section import Overrides, Section
@@ -87,7 +87,7 @@ class Host:
     )
     host_keys: tuple[str, ...] = setting(
         (),
-        ListOf(form.HOST_KEY, example="ssh-ed25519 AAAA…", is_phrase=True),
+        ListOf(form.HOST_KEY, example="ssh-ed25519 AAAA…", items_are_phrases=True),
         "Pinned SSH host keys. Default: those that `mesosctl hosts trust` stored.",
     )
     zookeeper_id: int | None = setting(
@@ -102,19 +102,19 @@ class Host:
         None, form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"
     )
     attributes: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),
         "Agent attributes, in addition to `mesos.agent.attributes`.",
         example="{rack: r1}",
     )
     resources: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(form.RESOURCE, form.RESOURCE_VALUE),
         "Agent resources, in addition to `mesos.agent.resources`.",
         example="{mem: 4096}",
     )
     flags: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(flags.AGENT_FLAG, FlagValue("agent")),
         "Flags of its agent, in addition to `mesos.agent.flags`.",
         example="{gc_delay: 2days}",

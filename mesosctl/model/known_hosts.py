@@ -51,14 +51,14 @@ class KnownHosts:
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries with host keys for a name or address at a port, including revoked keys."""
-        return [entry for entry in self._find_entries(known_name(name, port)) if not entry.authority]
+        return [entry for entry in self._find_entries(format_known_hosts_name(name, port)) if not entry.authority]
 
     def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
         """Return the entries of the CAs for a name or address.
 
         As in OpenSSH, an entry without a port applies to every port.
         """
-        names = dict.fromkeys([known_name(name, port), name.lower()])
+        names = dict.fromkeys([format_known_hosts_name(name, port), name.lower()])
         return [entry for known in names for entry in self._find_entries(known) if entry.authority]
 
     @property
@@ -70,7 +70,7 @@ class KnownHosts:
         """Return all entries whose names, hash or patterns match `name`, which has the form `name` or `[name]:port`."""
         entries = list(self._plain.get(name, ()))
         entries += [entry for salt, digest, entry in self._hashed if _hash_name(salt, name) == digest]
-        entries += [entry for patterns, entry in self._patterns if matches(name, patterns)]
+        entries += [entry for patterns, entry in self._patterns if matches_patterns(name, patterns)]
         return entries
 
     def _add_line(self, fields: list[str], number: int) -> None:
@@ -109,7 +109,7 @@ class KnownHosts:
         self._hashed.append((salt, digest, entry))
 
 
-def known_name(name: str, port: int) -> str:
+def format_known_hosts_name(name: str, port: int) -> str:
     """Return a host's name as known_hosts writes it: plain for port 22, and `[name]:port` for other ports."""
     return name.lower() if port == 22 else f"[{name.lower()}]:{port}"
 
@@ -120,7 +120,7 @@ def _hash_name(salt: bytes, name: str) -> bytes:
     return hmac.digest(salt, name.encode(), "sha1")
 
 
-def matches(name: str, patterns: Sequence[str]) -> bool:
+def matches_patterns(name: str, patterns: Sequence[str]) -> bool:
     """Return whether a name matches a list of OpenSSH's patterns, which use `*`, `?`, and `!` to exclude."""
     from fnmatch import fnmatchcase
 

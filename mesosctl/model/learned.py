@@ -20,7 +20,7 @@ from mesosctl.model.origins import Learned, LeftOut, Unsupported, ZooKeeperIds
 from mesosctl.model.state import ClusterState
 
 
-def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
+def apply_learned(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     """Return the cluster with these learned values, which replace any that were applied before.
 
     Each host gets its address, SSH port and ZooKeeper id, and loses the optional roles that it cannot run. A new
@@ -33,7 +33,7 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     cluster = replace(cluster, hosts=apply_addresses(cluster.hosts, learned.places))
     # An inventory that lists its hosts by role cannot state ZooKeeper ids, so they are learned. Any other inventory has
     # the ids itself.
-    ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
+    ids = _assign_ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_role_lists else {}
     # `item.address` is the entry of the host that cannot run the role.
     reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
     ssh_ports = dict(learned.ssh_ports)
@@ -43,7 +43,7 @@ def apply_to(cluster: AnyCluster, learned: Learned) -> AnyCluster:
     for host in cluster.hosts:
         if host.learned_ssh_port != ssh_ports.get(host.name):
             host = replace(host, learned_ssh_port=ssh_ports.get(host.name))
-        unsupported_roles = [role for role in optional_roles(cluster, host) if (host.entry, role) in reasons]
+        unsupported_roles = [role for role in list_optional_roles(cluster, host) if (host.entry, role) in reasons]
         for role in unsupported_roles:
             host_names_by_role_and_reason.setdefault((role, reasons[host.entry, role]), []).append(host.name)
         hosts.append(_set_roles_and_id(host, frozenset(unsupported_roles), ids.get(host.address, host.zookeeper_id)))
@@ -80,7 +80,7 @@ def apply_addresses(hosts: Sequence[Host], places: Sequence[ClusterAddress]) -> 
     return tuple(map(apply_address, hosts))
 
 
-def optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
+def list_optional_roles(cluster: DeclaredCluster, host: Host) -> Iterator[Role]:
     """Yield the roles that a host would lose if its operating system could not run them.
 
     A host never loses its only role.
@@ -166,7 +166,7 @@ def _parse_address(stored: Mapping[str, Any]) -> ClusterAddress:
     )
 
 
-def as_text(learned: Learned) -> str:
+def format_learned(learned: Learned) -> str:
     """Return the learned values as the JSON text that is stored in the state folder."""
     import json
 

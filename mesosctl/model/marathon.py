@@ -1,7 +1,7 @@
 """The inventory's section `marathon`, which configures Marathon on the hosts with that role.
 
 Each field is a key of that section. `setting(...)` gives its default, the kind of its value, and its description. The
-default `NOTHING` is an empty mapping. The "bundled" Marathon is mesosctl's own implementation.
+default `EMPTY_MAPPING` is an empty mapping. The "bundled" Marathon is mesosctl's own implementation.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from collections.abc import Mapping
 
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, setting
 from mesosctl.settings.kinds import BOOLEAN, MapOf
 from mesosctl.settings.references import MarathonFlagValue
 from mesosctl.support.frozen import frozen
@@ -34,14 +34,14 @@ class MarathonSettings:
         False, BOOLEAN, "Store the secrets of apps (`mesosctl secret`). Needs the bundled Marathon."
     )
     flags: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(flags.MARATHON_FLAG, MarathonFlagValue()),
         "Further flags of Marathon, without dashes; an empty value makes a switch, a secret is env:NAME or file:PATH.",
         example="{task_launch_timeout: 300000}",
         common=True,
     )
     limits: Mapping[str, int] = setting(
-        NOTHING, form.INPUT_LIMITS, "Other values for the limits on definitions.", example="{instances: 20000}"
+        EMPTY_MAPPING, form.INPUT_LIMITS, "Other values for the limits on definitions.", example="{instances: 20000}"
     )
 
     @property

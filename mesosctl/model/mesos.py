@@ -1,7 +1,7 @@
 """The inventory's section `mesos` and its subsections, which configure the Mesos masters and agents.
 
 Each field that is declared with `setting(...)` or `inventory_key(...)` is a key, with its default, the kind of its
-value, and its description. The default `NOTHING` is an empty mapping. The "bundled" runtime is mesosctl's own
+value, and its description. The default `EMPTY_MAPPING` is an empty mapping. The "bundled" runtime is mesosctl's own
 implementation of Mesos.
 """
 
@@ -13,7 +13,7 @@ from dataclasses import field
 from mesosctl.model.disks import DISKS, DISKS_EXAMPLE, Disk
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Either, Integer, ListOf, MapOf, Text, one_of
 from mesosctl.settings.references import SECRET
@@ -31,14 +31,14 @@ class MesosMaster:
     port: int = setting(5050, form.PORT, "Port of the masters.")
     work_dir: str = setting("/var/lib/mesos", form.DIRECTORY, "Directory of the replicated log.")
     flags: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(flags.MASTER_FLAG, FlagValue("master")),
         "Further flags of mesos-master, without dashes.",
         example="{agent_ping_timeout: 15secs}",
         common=True,
     )
     limits: Mapping[str, int] = setting(
-        NOTHING, form.INPUT_LIMITS, "Other values for the limits on calls of frameworks.", example="{tasks: 5000}"
+        EMPTY_MAPPING, form.INPUT_LIMITS, "Other values for the limits on calls of frameworks.", example="{tasks: 5000}"
     )
 
 
@@ -58,17 +58,17 @@ class MesosAgent:
         ("docker", "mesos"), CONTAINERIZERS, "Containerizers, in order of preference."
     )
     attributes: Mapping[str, str] = setting(
-        NOTHING, MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE), "Attributes of all agents.", example="{rack: r1}"
+        EMPTY_MAPPING, MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE), "Attributes of all agents.", example="{rack: r1}"
     )
     resources: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(form.RESOURCE, form.RESOURCE_VALUE),
         "Resources of all agents in Mesos' notation; anything not given is detected.",
         example='{cpus: 4, mem: 8192, ports: "[31000-32000]"}',
         common=True,
     )
     flags: Mapping[str, str] = setting(
-        NOTHING,
+        EMPTY_MAPPING,
         MapOf(flags.AGENT_FLAG, FlagValue("agent")),
         "Further flags of mesos-agent, without dashes.",
         example="{executor_registration_timeout: 5mins}",

@@ -65,7 +65,7 @@ class Learned:
 class Origins:
     """What a cluster's inventory does not state, and what has been filled in for it."""
 
-    has_lists: bool = False
+    has_role_lists: bool = False
     """Whether the inventory lists its hosts by role (`masters`, `agents` …), instead of under the key `hosts`.
 
     Such an inventory has no ZooKeeper ids. The hosts store them instead.
@@ -77,7 +77,7 @@ class Origins:
     """
     omits_selinux: bool = False
     """Whether the inventory sets no SELinux mode. If so, SELinux stays disabled on the hosts where it is disabled."""
-    omits_edition: bool = False
+    takes_edition_from_hosts: bool = False
     """Whether the cluster gets the edition that its hosts have stored, because the inventory names none.
 
     This applies only to an inventory that lists its hosts by role. An inventory with the key `hosts` and without

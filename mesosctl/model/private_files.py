@@ -42,7 +42,7 @@ def lock_state_folder(state: ClusterState) -> Iterator[None]:
         ) from None
 
 
-def keep_copy(path: Path, suffix: str) -> None:
+def back_up_file(path: Path, suffix: str) -> None:
     """Copy a file to a backup, whose name is the file's name plus `suffix`. Raise OSError if that fails.
 
     If a backup with other content already exists, it is not overwritten but renamed to end in `.1`, `.2` and so on.

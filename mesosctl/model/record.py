@@ -22,8 +22,14 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.model.origins import Learned
-from mesosctl.model.state import ClusterState, format_route, is_noted, list_folders_named, read_lines_or_empty
-from mesosctl.model.vault import Issued, Revocation, drop_revoked, merge_revocations
+from mesosctl.model.state import (
+    ClusterState,
+    format_route,
+    is_inventory_listed,
+    list_folders_named,
+    read_lines_or_empty,
+)
+from mesosctl.model.vault import IssuedCertificate, Revocation, drop_revoked, merge_revocations
 from mesosctl.support.frozen import frozen
 
 SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
@@ -121,7 +127,7 @@ class Record:
 
     A cluster that uses no such set at all also has 1 here.
     """
-    issued: tuple[Issued, ...] = ()
+    issued: tuple[IssuedCertificate, ...] = ()
     """The certificates that were issued to hosts, and have not been revoked."""
     revoked: tuple[Revocation, ...] = ()
     """The hosts that have left the cluster, with their revoked certificates."""
@@ -251,8 +257,8 @@ def find_likeliest_folder(name: str, routes: set[str], inventory: Path) -> Clust
 
     def score_folder(state: ClusterState) -> tuple[int, bool, bool]:
         # Each of these two files lists paths of inventories.
-        is_imported = is_noted(inventory, state.imported)
-        is_used = is_noted(inventory, state.inventories)
+        is_imported = is_inventory_listed(inventory, state.imported)
+        is_used = is_inventory_listed(inventory, state.inventories)
         return len(read_known_routes(state) & routes), is_imported, is_used
 
     return max(list_folders_named(name), key=score_folder)

@@ -196,7 +196,7 @@ class ReportListener(Protocol):
     def host_finished(self, host: str, stage: str, failure: HostFailure | None) -> None: ...
 
 
-class Silent:
+class SilentListener:
     """A listener that does nothing, for callers who need only the report."""
 
     def stage_started(self, stage: str, hosts: list[str]) -> None: ...

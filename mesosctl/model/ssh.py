@@ -89,7 +89,7 @@ class Keys:
     node_private: Secret | None = None
     replaced: str = ""
     """The public keys that this machine has replaced or revoked, one on each line. No host may accept these keys."""
-    leaves_node_key: bool = False
+    keeps_present_node_key: bool = False
     """Whether each host keeps the node key that it has now.
 
     A command sets this field if it could not get the node key from any master.

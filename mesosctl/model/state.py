@@ -194,6 +194,6 @@ def format_route(address: str, ssh_address: str | None, jump: str | None) -> str
     return " via ".join(filter(None, (address, ssh_address, jump)))
 
 
-def is_noted(inventory: Path, list_file: Path) -> bool:
+def is_inventory_listed(inventory: Path, list_file: Path) -> bool:
     """Return whether `list_file`, which has one path on each line, contains the path of this inventory."""
     return os.path.realpath(inventory) in read_lines_or_empty(list_file)

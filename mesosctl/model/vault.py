@@ -35,13 +35,13 @@ Normally that secret is itself derived from the CA's private key, and is not sto
 that was recovered from the hosts, because the CA's key is then lost.
 """
 
-OBTAIN = (
+OBTAIN_SECRETS_ADVICE = (
     "run `mesosctl state export FILE` on a machine that has the current ones, and `mesosctl state import FILE` here. "
     "If no machine or backup has them: mesosctl recover secrets"
 )
 """The advice in error messages if this machine lacks the cluster's secrets."""
 
-OBTAIN_KEY = (
+OBTAIN_CA_KEY_ADVICE = (
     "run `mesosctl state export FILE` on a machine that has the key, and `mesosctl state import FILE` here; once is "
     "enough until the next rotation. If no machine or backup has it: mesosctl recover secrets"
 )
@@ -103,7 +103,7 @@ class Identity(NamedTuple):
 
 
 @frozen()
-class Certified:
+class HostCertificate:
     """A host's certificate and key, together with the keystore that Marathon needs on that host."""
 
     identity: Identity = field(repr=False)
@@ -181,7 +181,7 @@ def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
     return tuple(merged)
 
 
-class Issued(NamedTuple):
+class IssuedCertificate(NamedTuple):
     """A certificate that was issued to a host.
 
     It is recorded so that it can be revoked when the host leaves, even if the host can no longer be reached.
@@ -194,14 +194,14 @@ class Issued(NamedTuple):
     """The fingerprint of the CA that was in use when the certificate was issued."""
 
 
-def drop_revoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
+def drop_revoked(issued: Iterable[IssuedCertificate], revoked: Iterable[Revocation]) -> tuple[IssuedCertificate, ...]:
     """Return the issued certificates that have not been revoked, sorted."""
     revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
     return tuple(sorted(entry for entry in issued if entry.fingerprint not in revoked_fingerprints))
 
 
 @frozen(kw_only=True)
-class Held:
+class InstalledCertificates:
     """The certificates and keys that are installed on a host, as PEM. Nothing about them has been verified."""
 
     own: tuple[str, ...] = field(default=(), repr=False)
@@ -224,7 +224,7 @@ class Vault:
     """
 
     generations: tuple[Generation, ...]
-    hosts: Mapping[str, Certified] = field(hash=False)
+    hosts: Mapping[str, HostCertificate] = field(hash=False)
     """The hosts' certificates. Each key is called the certificate's *holder*.
 
     For a server, the holder is the host's name, such as `m1`. For a host with only an agent it is `agent@a1`, and for
@@ -241,7 +241,7 @@ class Vault:
     retired: tuple[str, ...] = ()
     """The fingerprints of the authorities that rotations have replaced."""
     revoked: tuple[Revocation, ...] = ()
-    issued: tuple[Issued, ...] = ()
+    issued: tuple[IssuedCertificate, ...] = ()
     """All certificates that were issued, according to the list that the cluster's servers keep.
 
     The list may be longer than `hosts`, because this machine may not have contacted every host yet.
@@ -252,11 +252,11 @@ class Vault:
         """The holders of all certificates in `hosts` and `issued`, as an ordered set."""
         return dict.fromkeys((*self.hosts, *(entry.holder for entry in self.issued)))
 
-    def find_certificate(self, host: str) -> Certified | None:
+    def find_certificate(self, host: str) -> HostCertificate | None:
         """Return the certificate that a host uses, or None if the vault has none for it."""
         return self.hosts.get(agent_principal(host)) or self.hosts.get(host)
 
-    def is_confined(self, host: str) -> bool:
+    def was_never_server(self, host: str) -> bool:
         """Whether a host has always been only an agent, and so has never had the servers' secrets."""
         holders = self.holders
         return agent_principal(host) in holders and host not in holders

@@ -13,7 +13,7 @@ from enum import IntEnum
 from mesosctl.model.distribution import TARBALL, Tarball
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
-from mesosctl.settings.fields import NOTHING, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, inventory_key, setting
 from mesosctl.settings.kinds import BOOLEAN, Integer, ListOf, MapOf
 from mesosctl.settings.references import SECRET
 from mesosctl.settings.section import Section
@@ -99,7 +99,10 @@ class Zookeeper:
     )
     tls: bool = setting(True, BOOLEAN, "With `secure: true`, encrypt the connections to and among the servers.")
     settings: Mapping[str, str] = setting(
-        NOTHING, MapOf(flags.ZOOKEEPER_SETTING, form.FREE), "Further lines of zoo.cfg.", example="{snapCount: 50000}"
+        EMPTY_MAPPING,
+        MapOf(flags.ZOOKEEPER_SETTING, form.FREE),
+        "Further lines of zoo.cfg.",
+        example="{snapCount: 50000}",
     )
 
     # The remaining fields are not keys of the inventory. They describe a change that is in progress.

@@ -120,9 +120,9 @@ class Impact:
     """The roles that no host will have afterwards. The plan tells the operator so."""
     interrupted: Collection[str] = ()
     """The apps and pods that will stop or lose instances. The plan tells the operator so."""
-    replaces_authority: bool = False
+    replaces_ca: bool = False
     """Whether servers get certificates from a new CA, which their present clients do not trust."""
-    is_watched: bool = True
+    checks_apps_afterwards: bool = True
     """Whether Marathon is asked afterwards if the apps still work.
 
     It is False if that is impossible, because the plan stops Marathon or changes the SSH login to Marathon's hosts.

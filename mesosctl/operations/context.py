@@ -120,7 +120,7 @@ class ClusterReader:
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
 
-        cluster = learned.apply_to(resolve_cluster(loaded.cluster), self.cluster.origins.learned)
+        cluster = learned.apply_learned(resolve_cluster(loaded.cluster), self.cluster.origins.learned)
         return self.with_cluster(cluster).with_resolved_cluster()
 
     def with_resolved_cluster(self) -> Self:
@@ -145,7 +145,7 @@ class ClusterReader:
     # What is known
 
     @property
-    def is_whole(self) -> bool:
+    def selects_all_hosts(self) -> bool:
         """Whether all hosts are selected."""
         return len(self.limit.hosts) == len(self.cluster.hosts)
 

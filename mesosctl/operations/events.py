@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 
 from mesosctl.errors import RefusedError
-from mesosctl.model.report import Report, ReportListener, Silent
+from mesosctl.model.report import Report, ReportListener, SilentListener
 from mesosctl.tasks import Stage
 
 
@@ -27,7 +27,7 @@ class Events:
 
         `quiet` is true if the run's progress is of little interest to the operator, as in a dry run.
         """
-        return nullcontext(Silent())
+        return nullcontext(SilentListener())
 
     def on_run_finished(self, report: Report, *, writes: bool) -> None:
         """Receive the report of a run that has ended. `writes` is whether the run could change hosts."""

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 
 @frozen(kw_only=True)
-class GateVerdict:
+class SafetyCheckResult:
     """The result of the safety checks, together with their inputs.
 
     An operation checks the same steps up to three times: for its plan, for a dry run and for the real run. The inputs
@@ -69,8 +69,8 @@ def check_run(
     servers: Sequence[Host],
     accepted: Accepted,
     source: BundleSource | None,
-    earlier: GateVerdict | None,
-) -> GateVerdict:
+    earlier: SafetyCheckResult | None,
+) -> SafetyCheckResult:
     """Run the safety checks for these steps, and return their result.
 
     Raises RefusedError if the checks find problems that the operator has not `accepted`.
@@ -88,7 +88,7 @@ def check_run(
     server_facts = run.facts_of(servers)
     facts = {host.name: run.facts[host.name] for host in run.alive}
     # A change of ZooKeeper's servers is safer if the run can make it one server at a time, so the checks must know.
-    changes_members = hooks.changes_members(run, steps)
+    changes_members = hooks.can_change_zookeeper_members(run, steps)
 
     inputs = (run.cluster, *checks, *run.hosts, *facts.values(), changes_members, *server_facts.values())
     if earlier and earlier.was_computed_from(inputs):
@@ -103,7 +103,7 @@ def check_run(
             servers=server_facts,
             changes_members=changes_members,
         )
-        result = GateVerdict(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
+        result = SafetyCheckResult(inputs=inputs, survey=survey, problems=safety_checks.run_checks(checks, survey))
 
     refuse(result.problems, accepted)
     return result

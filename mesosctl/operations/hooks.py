@@ -54,7 +54,7 @@ class ZooKeeperMembers(Hook):
 
     def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         super().__init__(run, steps, mode)
-        self._changes = members.plan_changes(run.cluster, run.facts) if changes_members(run, steps) else ()
+        self._changes = members.plan_changes(run.cluster, run.facts) if can_change_zookeeper_members(run, steps) else ()
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name == CONFIGURE and self.mode.write:
@@ -121,7 +121,7 @@ class MarathonPrincipal(Hook):
         if stage.name != principal.STAGE or cluster.can(Capability.CHANGE_PRINCIPAL):
             return cluster
 
-        if principal.is_due(self.run, cluster):
+        if principal.needs_change(self.run, cluster):
             if self.mode.write:
                 principal.change_principal(self.run, cluster)
             else:
@@ -133,7 +133,7 @@ HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 """All hooks, in the order in which they are called."""
 
 
-def changes_members(run: Run, steps: Sequence[Step]) -> bool:
+def can_change_zookeeper_members(run: Run, steps: Sequence[Step]) -> bool:
     """Return whether the run is able to add and remove ZooKeeper servers one at a time.
 
     The run needs the stages that configure and start ZooKeeper. It must also include all hosts, and not only the new

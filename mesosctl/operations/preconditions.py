@@ -30,7 +30,7 @@ def require_all_hosts_selected(why: str) -> Precondition:
     """Return a precondition that raises RefusedError, with the message `why`, if `--limit` excludes any host."""
 
     def check(context: ClusterReader) -> None:
-        if not context.is_whole:
+        if not context.selects_all_hosts:
             raise RefusedError(why, fix="leave out --limit")
 
     return check

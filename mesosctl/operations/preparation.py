@@ -84,5 +84,5 @@ def _keep_current_phases(cluster: Cluster, survey: SurveyedRun, components: Coll
     # Older versions of mesosctl gave all agents one shared credential. Keep that credential valid until every agent has
     # its own.
     if cluster.vault and "mesos" in components:
-        cluster = shared_login.keep_while_needed(cluster, survey.all_facts, list(survey.facts))
+        cluster = shared_login.keep_shared_login_while_needed(cluster, survey.all_facts, list(survey.facts))
     return cluster

@@ -25,7 +25,7 @@ Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 """Something that a host has found: a test result, or a file that overrides mesosctl's proxy settings."""
 
 
-def try_changed_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
+def check_changed_proxy_settings(context: ClusterReader, *, command: str = "", always: bool = False) -> None:
     """Test the inventory's proxy if the operation would change the proxy settings of a selected host.
 
     With `always`, test the proxy even if nothing changes. This function is called before every operation that writes
@@ -41,7 +41,7 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     reached_hosts = list_reached_hosts(context)
     previous_proxies = find_previous_proxies(context)
     current_settings = {context.facts[host.name].proxy_files.settings for host in reached_hosts}
-    changes_no_proxy = any(proxy_present.has_other_exceptions(context.cluster, text) for text in current_settings)
+    changes_no_proxy = any(proxy_present.has_different_no_proxy(context.cluster, text) for text in current_settings)
     if not (always or previous_proxies or changes_no_proxy):
         return
 
@@ -51,7 +51,7 @@ def try_changed_settings(context: ClusterReader, *, command: str = "", always: b
     # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list also
     # changes when a host is removed, and an expired proxy password must not prevent the removal.
     if always or previous_proxies:
-        problems = list(_find_unusable(trials))
+        problems = list(_find_unusable_proxies(trials))
         is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
         if is_unreachable and not any(
             _is_usable(context.on(*hosts), proxy) for proxy, hosts in previous_proxies.items()
@@ -75,16 +75,16 @@ def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
 
     A new host has no proxy settings yet, and is listed under an empty `Proxy`.
     """
-    declared = _extract_access(context.cluster.proxy)
+    declared = _extract_addresses_and_login(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
     for host in list_reached_hosts(context):
-        present = proxy_present.read(context.facts[host.name].proxy_files.settings)
-        if _extract_access(present) != declared:
+        present = proxy_present.parse_proxy_settings(context.facts[host.name].proxy_files.settings)
+        if _extract_addresses_and_login(present) != declared:
             previous.setdefault(present, []).append(host)
     return previous
 
 
-def _extract_access(proxy: Proxy) -> tuple[str, ...]:
+def _extract_addresses_and_login(proxy: Proxy) -> tuple[str, ...]:
     """Return the proxy's addresses and credentials in a form that can be compared.
 
     The ftp proxy is left out, because Docker's proxy configuration on a host does not include it.
@@ -92,7 +92,7 @@ def _extract_access(proxy: Proxy) -> tuple[str, ...]:
     return str(proxy.http).lower(), str(proxy.https).lower(), format_login(proxy)
 
 
-def _find_unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
+def _find_unusable_proxies(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
     """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
     unanswered = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
     answering_proxies = {

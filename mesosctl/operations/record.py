@@ -48,15 +48,15 @@ def compute_next_revision(
     # A change of SSH keys updates an existing record, but is no reason to create the first one. A record that has never
     # been stored has revision 0.
     updates_keys = "ssh_keys" in components and cluster.record.revision
-    if not (configures(components) or updates_keys):
+    if not (makes_hosts_members(components) or updates_keys):
         return None
 
     now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-    author = Author(user=lock.owner(), machine=cache.read_machine_token(cluster, create=write), time=now)
-    return revision.plan_next_revision(cluster, facts, author, configures=configures(components))
+    author = Author(user=lock.describe_operator(), machine=cache.read_machine_token(cluster, create=write), time=now)
+    return revision.plan_next_revision(cluster, facts, author, configures=makes_hosts_members(components))
 
 
-def configures(components: Collection[str]) -> bool:
+def makes_hosts_members(components: Collection[str]) -> bool:
     """Return whether installing these components makes hosts members of the cluster.
 
     The component "identity" does so: it writes a file that says which cluster the host belongs to.
@@ -82,14 +82,16 @@ def store_next_revision(
 
     def compute_resources(hosts: Sequence[Host]) -> dict[str, list[Resource]]:
         return {
-            host.name: revision.resources(cluster, record, host, facts[host.name], configures=configures(components))
+            host.name: revision.resources(
+                cluster, record, host, facts[host.name], configures=makes_hosts_members(components)
+            )
             for host in hosts
         }
 
     failures: dict[str, HostFailure] = {}
     servers_outside_run = [host for host in servers if host.name not in run.report.hosts]
     if mode.write and servers_outside_run:
-        with run.for_other_hosts(servers_outside_run) as other_run:
+        with run.make_run_on_other_hosts(servers_outside_run) as other_run:
             failures |= _apply_record(other_run, compute_resources(servers_outside_run), mode)
     failures |= _apply_record(run, compute_resources([cluster.host(host.name) for host in run.alive]), mode)
 

@@ -249,7 +249,7 @@ def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> Clus
     context = context.with_resolved_cluster()  # calls `resolve_cluster` in inventory/resolve.py
     context.check_identity(may_shrink=operation.may_shrink)
     # Update this machine's copy of the cluster record.
-    cache.refresh(context.cluster, context.facts)
+    cache.refresh_from_servers(context.cluster, context.facts)
 
     # List the default settings that these hosts cannot have, but only while some host has no services enabled yet.
     # Later, only `mesosctl check` and `mesosctl validate` print this list.
@@ -312,7 +312,7 @@ def _test_proxy(plan: Plan) -> None:
     """
     for change in plan.changes:
         if change.sets_proxy:
-            proxy_gate.try_changed_settings(change.context)
+            proxy_gate.check_changed_proxy_settings(change.context)
             return
 
 
@@ -380,10 +380,10 @@ def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> 
         raise MesosctlError(what, where=error.where, fix="\n  ".join(filter(None, (error.fix, CONTINUE)))) from None
     finally:
         if context.change_log.has_changes:
-            _remember_cluster(context)
+            _store_cluster_locally(context)
 
 
-def _remember_cluster(context: ClusterWriter) -> None:
+def _store_cluster_locally(context: ClusterWriter) -> None:
     """Store on this machine what later commands need to know about the cluster.
 
     That is what was learned from the hosts, and for a new cluster its name and its edition of the default settings. The
@@ -411,7 +411,7 @@ def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, depen
     if report and (report.failed or report.interrupted):
         return
 
-    _note_new_certificates(plan)
+    _record_new_certificate_expiries(plan)
     _warn_of_unmatched_ids(context)
     if context.change_log.has_changes:
         dependents.await_working(context.change_log.edited_cluster)
@@ -468,7 +468,7 @@ def _warn_of_unmatched_ids(context: ClusterReader) -> None:
         context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
 
 
-def _note_new_certificates(plan: Plan) -> None:
+def _record_new_certificate_expiries(plan: Plan) -> None:
     """Record the expiry dates of the certificates that the plan has installed.
 
     At its end, the command warns of certificates that expire soon. Without this update, it would warn of the old

@@ -14,7 +14,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.report import HostFailure
-from mesosctl.operations.gate import GateVerdict
+from mesosctl.operations.gate import SafetyCheckResult
 from mesosctl.transport import Transport
 
 
@@ -37,7 +37,7 @@ class Survey:
     """The facts of the hosts that have answered, by host name."""
     unreachable: dict[str, HostFailure] = field(default_factory=dict)
     """Why each of the other hosts has not answered."""
-    verdict: GateVerdict | None = field(default=None, init=False)
+    verdict: SafetyCheckResult | None = field(default=None, init=False)
     """The latest result of the safety checks, which is cleared when the survey expires."""
     _run: Run | None = field(default=None, init=False)
     """The run that has gathered the facts and holds the connections. None unless the survey is current."""

@@ -59,13 +59,13 @@ class Inputs:
     """Whether missing SSH keys are generated. False if the operation has already chosen the keys to install."""
 
 
-def steps_for(limit: Limit) -> list[Step]:
+def build_bootstrap_steps(limit: Limit) -> list[Step]:
     """Return the steps of `bootstrap`: one for each stage that `--limit` selects."""
     selected = (stage for stage in tasks.STAGES if limit.stages is None or stage.name in limit.stages)
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in selected]
 
 
-def ensemble_steps() -> list[Step]:
+def build_zookeeper_steps() -> list[Step]:
     """Return the steps that configure and run ZooKeeper, and nothing else."""
     stages = (replace(tasks.get_stage("configure"), components=("zookeeper",)), tasks.get_stage(ensemble.STAGE))
     return [Step(stage, partial(tasks.resources_of, stage)) for stage in stages]

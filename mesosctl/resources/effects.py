@@ -25,7 +25,7 @@ from mesosctl.resources.types import (
 )
 
 VERBS = frozenset(Verb)
-KINDS: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: "user", Block: "block"}
+ADDED_KIND_BY_TYPE: dict[type[Resource], str] = {File: "file", Directory: "folder", Account: "user", Block: "block"}
 """What a newly created resource of each type is called in `HostEffect.adds`."""
 
 
@@ -40,7 +40,7 @@ def parse_effects(resource: Resource, message: str) -> tuple[HostEffect, ...]:
     # Bare verbs, such as "create" or "start and enable".
     clauses = message.split(" and ")
     if message in (Verb.CREATE, Verb.ADD):
-        return (HostEffect(Verb(message), _describe_target(resource), adds=KINDS.get(type(resource), "")),)
+        return (HostEffect(Verb(message), _describe_target(resource), adds=ADDED_KIND_BY_TYPE.get(type(resource), "")),)
     if VERBS.issuperset(clauses):
         # Only the last verb gets the target, so that the effects read like "start and enable NAME".
         return (

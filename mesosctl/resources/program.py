@@ -174,7 +174,7 @@ def compile_program(
     else:
         to_compile = resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources]
         body += _compile_steps(to_compile, write=mode.write)
-    return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
+    return assemble_program(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
 
 def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
@@ -201,7 +201,9 @@ def _compile_log_variables(resources: Sequence[Resource], lock: Lock) -> str:
     return " ".join([f"by={_q(by)}", *(f"id_{index}={_q(item.id)}" for index, item in enumerate(resources))]) + "\n"
 
 
-def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False) -> str:
+def assemble_program(
+    body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False
+) -> str:
     """Return a whole program for the shell code in `body`.
 
     The program defines the prelude functions that `body` calls, takes the host's lock if `lock` is given, and runs
@@ -211,7 +213,7 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
     if lock:
         words = (lock.run, lock.control_machine, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
-        parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_words(*map(str, words))}\n")
+        parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_quote_words(*map(str, words))}\n")
     parts += body
     # `speak` prints the result lines that are still buffered.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
@@ -315,12 +317,12 @@ def _compile_command(item: Command, index: int, variables: Mapping[str, str]) ->
     # The last argument tells the prelude that the check needs no subshell.
     plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
     check, apply = quote_script(item.check), quote_script(item.apply)
-    return f"command_ {index} {check} {apply} {_q(_services(item))}{plain}\n"
+    return f"command_ {index} {check} {apply} {_q(_format_notified(item))}{plain}\n"
 
 
 def _compile_query_lists(resources: Sequence[Resource]) -> str:
     """Return the shell variables that list all paths and all packages, so that their state can be read at once."""
-    paths = [_safe_path(item.path) for item in resources if isinstance(item, File | Directory)]
+    paths = [_require_safe_path(item.path) for item in resources if isinstance(item, File | Directory)]
     packages = [item for item in resources if isinstance(item, Packages)]
     has_one_manager = len({item.manager for item in packages}) == 1
     names = [name for item in packages for name in item.names] if has_one_manager else []
@@ -342,7 +344,7 @@ def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
         if not (isinstance(item, Packages) and item.may_go_early):
             continue
         if (item.manager, item.proxy, item.local_source) == source:
-            arguments += f" {_words(' '.join(item.names), _services(item))}"
+            arguments += f" {_quote_words(' '.join(item.names), _format_notified(item))}"
     return arguments
 
 
@@ -362,7 +364,7 @@ def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
 
 def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
     """Yield the calls for a batch of files and directories. The last call, `flush`, moves all new files into place."""
-    yield f"files {_q(' '.join(_safe_path(item.path) for _, item in batch))}\n"
+    yield f"files {_q(' '.join(_require_safe_path(item.path) for _, item in batch))}\n"
     for index, item in batch:
         yield (
             _compile_directory(item, index)
@@ -384,8 +386,12 @@ def _hide_old_content(item: Resource, step: str) -> str:
 
 
 def _compile_directory(item: Directory, index: int) -> str:
-    words = _words(
-        _format_mode(item), _owner(item), _safe_path(item.path), _services(item), format_entries(item.entries)
+    words = _quote_words(
+        _format_mode(item),
+        _format_owner(item),
+        _require_safe_path(item.path),
+        _format_notified(item),
+        format_entries(item.entries),
     )
     return f"put_directory {index} {words}\n"
 
@@ -394,13 +400,21 @@ def _compile_directory(item: Directory, index: int) -> str:
 def _compile_file(item: File, index: int, write: bool) -> str:
     """Return the code that checks a file and, with `write`, writes it to the temporary file `$t` if it differs."""
     digest = hashlib.sha256(item.content.encode()).hexdigest()
-    mode, owner = _format_mode(item), _owner(item)
+    mode, owner = _format_mode(item), _format_owner(item)
     # A new file gets its mode from the umask if possible, which saves starting chmod. A umask can only take away from
     # 0666, so a mode with further bits (such as execute) does need chmod.
     mode_bits = int(mode, 8)
     needs_chmod = mode_bits & ~0o666 != 0
     umask = 0o077 if needs_chmod else 0o666 & ~mode_bits
-    words = _words(digest, mode, owner, _safe_path(item.path), _escape_path(item.path), _services(item), f"{umask:03o}")
+    words = _quote_words(
+        digest,
+        mode,
+        owner,
+        _require_safe_path(item.path),
+        _escape_path(item.path),
+        _format_notified(item),
+        f"{umask:03o}",
+    )
     if not write:
         return f"put_file {index} {words}\n"
 
@@ -417,24 +431,24 @@ def _format_mode(item: File | Directory) -> str:
     return item.mode.lstrip("0") or "0"
 
 
-def _owner(item: File | Directory | Block | Archive) -> str:
+def _format_owner(item: File | Directory | Block | Archive) -> str:
     return f"{item.owner}:{item.group}"
 
 
 _q = shlex.quote
 
 
-def _words(*words: str) -> str:
+def _quote_words(*words: str) -> str:
     """Return the arguments quoted for the shell, separated by spaces."""
     return " ".join(_q(word) for word in words)
 
 
-def _services(item: Resource) -> str:
+def _format_notified(item: Resource) -> str:
     """Return the services to restart when the resource changes, separated by spaces."""
     return " ".join(item.notify)
 
 
-def _safe_path(path: str) -> str:
+def _require_safe_path(path: str) -> str:
     """Return the path unchanged. Raises ValueError if it could not be used unquoted."""
     if not SAFE_PATH.fullmatch(path):
         raise ValueError(f"unsafe path {path!r}")
@@ -477,7 +491,16 @@ def _format_markers(item: Block) -> tuple[str, str]:
 def _compile_block(item: Block, text: str, index: int) -> str:
     """Return the call that sets the block to `text`. An empty `text` removes the block."""
     begin, end = _format_markers(item)
-    words = _words(_safe_path(item.path), item.name, begin, end, text, item.mode, _owner(item), _services(item))
+    words = _quote_words(
+        _require_safe_path(item.path),
+        item.name,
+        begin,
+        end,
+        text,
+        item.mode,
+        _format_owner(item),
+        _format_notified(item),
+    )
     return f"block {index} {words}"
 
 
@@ -499,12 +522,12 @@ def _compile_revert(resource: Resource, index: int) -> str:
 @_compile_revert.register(FileReverted)
 @_compile_apply.register
 def _(item: FileReverted, index: int) -> str:
-    return f"restore {index} {_words(_safe_path(item.path), _escape_path(item.path), _services(item))}"
+    return f"restore {index} {_quote_words(_require_safe_path(item.path), _escape_path(item.path), _format_notified(item))}"
 
 
 @_compile_revert.register
 def _(item: Directory, index: int) -> str:
-    return f"undirectory {index} {_words(_safe_path(item.path), format_entries(item.entries))}"
+    return f"undirectory {index} {_quote_words(_require_safe_path(item.path), format_entries(item.entries))}"
 
 
 @_compile_apply.register
@@ -520,22 +543,22 @@ def _(item: Block, index: int) -> str:
 @_compile_apply.register
 def _(item: SettingLine, index: int) -> str:
     line = f"{item.key}={item.value}"
-    return f"setting {index} {_words(_safe_path(item.path), item.key, line, _escape_regex(item.key), _services(item))}"
+    return f"setting {index} {_quote_words(_require_safe_path(item.path), item.key, line, _escape_regex(item.key), _format_notified(item))}"
 
 
 @_compile_revert.register
 def _(item: SettingLine, index: int) -> str:
-    return f"unsetting {index} {_words(_safe_path(item.path), item.key, _escape_regex(item.key), _services(item))}"
+    return f"unsetting {index} {_quote_words(_require_safe_path(item.path), item.key, _escape_regex(item.key), _format_notified(item))}"
 
 
 @_compile_apply.register
 def _(item: Link, index: int) -> str:
-    return f"link {index} {_words(_safe_path(item.path), item.target, _services(item))}"
+    return f"link {index} {_quote_words(_require_safe_path(item.path), item.target, _format_notified(item))}"
 
 
 @_compile_apply.register
 def _(item: Account, index: int) -> str:
-    return f"account {index} {_words(item.name, item.home)}"
+    return f"account {index} {_quote_words(item.name, item.home)}"
 
 
 @_compile_revert.register
@@ -547,19 +570,19 @@ def _(item: Account, index: int) -> str:
 @_compile_apply.register
 def _(item: Packages, index: int) -> str:
     local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
-    words = _words(item.manager, " ".join(item.names), " ".join(item.may_remove), _services(item))
+    words = _quote_words(item.manager, " ".join(item.names), " ".join(item.may_remove), _format_notified(item))
     return f"{_format_exports(item)}{local}packages {index} {words}"
 
 
 @_compile_revert.register
 def _(item: Packages, index: int) -> str:
-    return f"unpackages {index} {_words(item.manager, ' '.join(item.names))}"
+    return f"unpackages {index} {_quote_words(item.manager, ' '.join(item.names))}"
 
 
 @_compile_apply.register
 def _(item: PackageVersions, index: int) -> str:
     versions = " ".join(f"{name}={version}" for name, version in item.versions)
-    return f"{_format_exports(item)}package_versions {index} {_words(item.manager, versions, _services(item))}"
+    return f"{_format_exports(item)}package_versions {index} {_quote_words(item.manager, versions, _format_notified(item))}"
 
 
 @_compile_revert.register
@@ -570,7 +593,7 @@ def _(item: PackageVersions, index: int) -> str:
 
 @_compile_apply.register
 def _(item: Updates, index: int) -> str:
-    return f"{_format_exports(item)}os_updates {index} {_words(item.manager, ' '.join(item.held))}"
+    return f"{_format_exports(item)}os_updates {index} {_quote_words(item.manager, ' '.join(item.held))}"
 
 
 def _format_exports(item: Packages | PackageVersions | Updates) -> str:
@@ -580,12 +603,12 @@ def _format_exports(item: Packages | PackageVersions | Updates) -> str:
 
 @_compile_apply.register
 def _(item: Archive, index: int) -> str:
-    return f"archive {index} {_words(item.sha256, _safe_path(item.path), _owner(item), _services(item), item.warm_up)}"
+    return f"archive {index} {_quote_words(item.sha256, _require_safe_path(item.path), _format_owner(item), _format_notified(item), item.warm_up)}"
 
 
 @_compile_revert.register
 def _(item: Archive, index: int) -> str:
-    return f"unarchive {index} {_words(_safe_path(item.path))}"
+    return f"unarchive {index} {_quote_words(_require_safe_path(item.path))}"
 
 
 @_compile_apply.register
@@ -603,7 +626,7 @@ def _(item: Service, index: int) -> str:
         item.needs,
         str(item.port),
     )
-    return f"service {index} {_words(*words)}"
+    return f"service {index} {_quote_words(*words)}"
 
 
 @_compile_revert.register
@@ -616,14 +639,14 @@ def _(item: Service, index: int) -> str:
 @_compile_revert.register(ServiceRemoved)
 def _compile_service_revert(item: Service | ServiceRemoved, index: int) -> str:
     # The last argument, "1", enables again any systemd units that this service had replaced.
-    return f"unservice {index} {_words(item.name, item.manager, '1')}"
+    return f"unservice {index} {_quote_words(item.name, item.manager, '1')}"
 
 
 @_compile_apply.register
 def _(item: ServiceRemoved, index: int) -> str:
-    return f"unservice {index} {_words(item.name, item.manager, '0')}"
+    return f"unservice {index} {_quote_words(item.name, item.manager, '0')}"
 
 
 @_compile_revert.register
 def _(item: Command, index: int) -> str:
-    return f"uncommand {index} {_words(item.revert_if or item.check, item.revert, _services(item))}"
+    return f"uncommand {index} {_quote_words(item.revert_if or item.check, item.revert, _format_notified(item))}"

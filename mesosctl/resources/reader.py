@@ -54,13 +54,13 @@ from mesosctl.settings.mask import hide_keys
 SECRET_DIFF_TEXT = "content differs; it is secret and not shown"
 """The text that is shown instead of the diff of a secret file."""
 
-Started = Callable[[int, str], None]
+StartCallback = Callable[[int, str], None]
 """Called when slow work on a resource begins. It gets the resource's index, and a detail for people, which may be
 "".
 """
-Finished = Callable[[int, Result], None]
+ResultCallback = Callable[[int, Result], None]
 """A callback that gets the index and the result of a resource."""
-Awaited = Callable[[str], None]
+LockWaitCallback = Callable[[str], None]
 """Called when the program begins to wait for the host's lock. It gets a description of the lock's holder."""
 
 
@@ -83,18 +83,18 @@ class ResultReader:
         mask: Callable[[str], str],
         revert: bool = False,
         diff: bool = True,
-        started: Started = ignore_progress,
-        finished: Finished = ignore_progress,
-        awaited: Awaited = ignore_progress,
+        started: StartCallback = ignore_progress,
+        finished: ResultCallback = ignore_progress,
+        awaited: LockWaitCallback = ignore_progress,
     ) -> None:
         self.resources = resources
         self._prefix = f"{nonce} "
         self._revert = revert
         self._makes_diffs = diff
         self._mask = mask
-        self._started = started
-        self._finished = finished
-        self._awaited = awaited
+        self._on_start = started
+        self._on_result = finished
+        self._on_lock_wait = awaited
 
         # What earlier lines have said about a resource whose status is still to come.
         self._old_content: dict[int, str] = {}
@@ -140,7 +140,7 @@ class ResultReader:
             case "held_by":
                 self.holder = rest
             case "awaited":
-                self._awaited(rest)
+                self._on_lock_wait(rest)
             case "lock":
                 if kind != "out":
                     self.locked = self._mask(text)
@@ -158,7 +158,7 @@ class ResultReader:
     def _read_resource_line(self, index: int, kind: str, text: str) -> None:
         match kind:
             case "begin":
-                self._started(index, self._mask(text.strip()))
+                self._on_start(index, self._mask(text.strip()))
             case "old":
                 self._old_content[index] = base64.b64decode(text).decode(errors="replace")
             case "out":
@@ -197,7 +197,7 @@ class ResultReader:
         self.results[index] = result
         if status is Status.FAILED:
             self.failed = result
-        self._finished(index, result)
+        self._on_result(index, result)
 
     def _describe_difference(self, index: int, actions: frozenset[Action]) -> str:
         """Return the diff of a file or a block of lines, or "" if there is none to show."""

@@ -150,7 +150,7 @@ class Permit(msgspec.Struct, frozen=True):
         return self.login is not None and self.login.kind != "admin"
 
     @property
-    def viewer(self) -> tuple[str | None, bool]:
+    def visibility_key(self) -> tuple[str | None, bool]:
         """A cache key that is equal for callers who may see the same things, so that they can share a response."""
         # Without ACLs, the principal makes no difference.
         principal = self.principal if self.acls else None

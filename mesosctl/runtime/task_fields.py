@@ -45,7 +45,7 @@ class Support(StrEnum):
     REFUSED = "refused"
 
 
-Refuses = Callable[[Any, Place], object]
+RefusalCondition = Callable[[Any, Place], object]
 """A function that returns a true value if a field must be refused.
 
 Its arguments are the message that contains the field, and the place where the task runs.
@@ -57,7 +57,7 @@ class FieldRule(msgspec.Struct, frozen=True):
 
     support: Support
     note: str = ""
-    refuses: Refuses | None = None
+    refuses: RefusalCondition | None = None
     """Decides whether a field that is set must be refused. None if the field is always accepted."""
 
 
@@ -74,7 +74,7 @@ def _refuse_always(reason: str) -> FieldRule:
     return FieldRule(Support.REFUSED, reason, lambda message, place: True)
 
 
-def _refuse_if(refuses: Refuses, reason: str) -> FieldRule:
+def _refuse_if(refuses: RefusalCondition, reason: str) -> FieldRule:
     return FieldRule(Support.PARTLY, reason, refuses)
 
 

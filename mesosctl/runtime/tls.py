@@ -44,7 +44,7 @@ class Client(msgspec.Struct, frozen=True):
     downgrades: bool = False
     """Whether the client falls back to plain HTTP if a server does not offer TLS."""
 
-    def name(self, hostname: str | None) -> str | None:
+    def choose_expected_name(self, hostname: str | None) -> str | None:
         """Return the name that the certificate of the server `hostname` must contain, or None if it must contain the
         IP.
         """
@@ -75,7 +75,7 @@ def load_server_tls(environment: Mapping[str, str]) -> Tls | None:
 
     server = settings.restrict_versions_and_ciphers(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
     settings.load_certificate(server)
-    if settings.requires_clients:
+    if settings.requires_client_certificates:
         server.verify_mode = ssl.CERT_REQUIRED
         client_tls.set_ca_rules(server)
         settings.load_cas(server)
@@ -146,7 +146,7 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
     """
     settings = _Settings(environment)
     names: tuple[str, ...] = _EXECUTOR_VARIABLES
-    if settings.requires_clients:
+    if settings.requires_client_certificates:
         names += _CERTIFICATE_VARIABLES
     variables = {PREFIX + name: settings.get_text(name) for name in names}
     return {name: value for name, value in variables.items() if value} if settings.enabled else {}
@@ -166,7 +166,7 @@ class _Settings:
         self.zookeeper = self.get_bool("ZOOKEEPER")
         if self.zookeeper and not self.enabled:
             raise ValueError(f"{PREFIX}ZOOKEEPER needs {PREFIX}ENABLED")
-        self.requires_clients = any(self.get_bool(name) for name in _REQUIRE_CLIENT_VARIABLES)
+        self.requires_client_certificates = any(self.get_bool(name) for name in _REQUIRE_CLIENT_VARIABLES)
 
     def get_text(self, name: str) -> str:
         return self._variables.get(name, "")

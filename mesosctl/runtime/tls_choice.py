@@ -32,7 +32,7 @@ class TlsChoice:
     """
 
     def __init__(
-        self, own: Client | None, *, asks_first: bool = True, read_again: Callable[[], Client | None] | None = None
+        self, own: Client | None, *, probes_first: bool = True, read_again: Callable[[], Client | None] | None = None
     ) -> None:
         """Start with the client's configured settings.
 
@@ -42,9 +42,9 @@ class TlsChoice:
         `read_again`: a function that reloads the settings. It is called after a failure, because the CAs may have been
         replaced. If it raises ValueError, the old settings are kept.
         """
-        self._read_again = read_again
+        self._reload_settings = read_again
         self._own_settings = own
-        self._should_probe = asks_first and own is not None and own.downgrades
+        self._should_probe = probes_first and own is not None and own.downgrades
 
     def record_failure(self) -> bool:
         """Record that a connection has failed, and return whether it is worth trying again at once.
@@ -53,9 +53,9 @@ class TlsChoice:
         insists on TLS. A retry is worthwhile if the failed connection was made without a probe, and the client may use
         either protocol.
         """
-        if self._read_again:
+        if self._reload_settings:
             with suppress(ValueError):
-                self._own_settings = self._read_again()
+                self._own_settings = self._reload_settings()
 
         may_use_either_protocol = self._own_settings is None or self._own_settings.downgrades
         is_worth_retrying = not self._should_probe and may_use_either_protocol

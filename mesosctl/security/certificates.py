@@ -3,9 +3,9 @@
 This module makes the cluster's certificate authority (CA), the hosts' certificates, and Marathon's PKCS #12 keystores.
 It writes no files: `vault.py` stores the results.
 
-An `Identity` is a certificate with its private key, both as PEM. A `Certified` is a host's `Identity` together with the
-certificate's names and expiry time (`until`). `Certified.keystore` is left empty here. For a host with Marathon, the
-caller fills it in with `create_keystore`.
+An `Identity` is a certificate with its private key, both as PEM. A `HostCertificate` is a host's `Identity` together
+with the certificate's names and expiry time (`until`). `Certified.keystore` is left empty here. For a host with
+Marathon, the caller fills it in with `create_keystore`.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import secrets
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
-from mesosctl.model.vault import Certified, Identity
+from mesosctl.model.vault import HostCertificate, Identity
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -58,7 +58,9 @@ def create_ca(cluster: str, now: datetime) -> Identity:
     return _sign_certificate(builder, key, signing_key=key)
 
 
-def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True) -> Certified:
+def issue_certificate(
+    ca: Identity, names: tuple[str, ...], now: datetime, *, as_client: bool = True
+) -> HostCertificate:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
     The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client.
@@ -82,10 +84,10 @@ def issue_certificate(ca: Identity, names: tuple[str, ...], now: datetime, *, as
         )
     )
     identity = _sign_certificate(builder, key, signing_key=_load_private_key(ca))
-    return Certified(identity, keystore="", names=names, until=(now + HOST_CERTIFICATE_LIFETIME).timestamp())
+    return HostCertificate(identity, keystore="", names=names, until=(now + HOST_CERTIFICATE_LIFETIME).timestamp())
 
 
-def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
+def adopt_certificate(identity: Identity, authorities: str) -> HostCertificate | None:
     """Verify a certificate and key that were found on a host, and return them with their names and expiry time.
 
     Returns None unless the certificate matches the key and was issued by one of the CAs in the PEM text `authorities`.
@@ -103,7 +105,7 @@ def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
     except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.ExtensionNotFound):
         return None
 
-    return Certified(
+    return HostCertificate(
         identity,
         keystore="",
         names=tuple(str(name.value) for name in names),
@@ -111,7 +113,7 @@ def adopt_certificate(identity: Identity, authorities: str) -> Certified | None:
     )
 
 
-def same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
+def are_same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool:
     """Return whether two lists have the same names in the same order.
 
     Different spellings of the same IPv6 address count as the same name.

@@ -2,10 +2,10 @@
 
 The "vault" is this machine's copy of the cluster's certificates and passwords. It can be out of date, because another
 operator may have issued or renewed a host's certificate from another machine. So the files that were read from a host
-(a `Held`) are verified, and then take precedence over the vault.
+(a `InstalledCertificates`) are verified, and then take precedence over the vault.
 
-An `Identity` is a certificate with its private key. A `Certified` adds the certificate's names, its expiry time
-(`until`) and Marathon's keystore. `Vault.hosts` stores each `Certified` under a name, the "holder":
+An `Identity` is a certificate with its private key. A `HostCertificate` adds the certificate's names, its expiry time
+(`until`) and Marathon's keystore. `Vault.hosts` stores each `HostCertificate` under a name, the "holder":
 
 - `HOST` for a server, which is a host with ZooKeeper, a master or Marathon;
 - `agent@HOST` (from `agent_principal`) for a host that is only an agent;
@@ -18,11 +18,19 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from mesosctl.model.vault import Certified, Held, Identity, Vault, agent_principal, fingerprint, ingress_principal
+from mesosctl.model.vault import (
+    HostCertificate,
+    Identity,
+    InstalledCertificates,
+    Vault,
+    agent_principal,
+    fingerprint,
+    ingress_principal,
+)
 from mesosctl.security import certificates
 
 
-def adopt_held_certificates(vault: Vault, held: Mapping[str, Held]) -> Vault:
+def adopt_held_certificates(vault: Vault, held: Mapping[str, InstalledCertificates]) -> Vault:
     """Return the vault, with the valid certificates that the hosts have installed in place of the stored ones.
 
     `held` maps each host's name to its files. Revoked certificates are dropped, whether they are stored or installed.
@@ -54,7 +62,9 @@ def find_pem_blocks(pem: str, kind: str) -> list[str]:
     return re.findall(rf"-----BEGIN {kind}-----\n[^-]*-----END {kind}-----\n", pem)
 
 
-def _find_valid_certificates(vault: Vault, host: str, files: Held) -> Iterator[tuple[str, Certified]]:
+def _find_valid_certificates(
+    vault: Vault, host: str, files: InstalledCertificates
+) -> Iterator[tuple[str, HostCertificate]]:
     """Yield the holder and the certificate for each valid certificate among a host's files.
 
     The host's own certificate is valid if the vault has it already, or if it passes `_verify_certificate`. Only servers
@@ -86,7 +96,7 @@ def _is_in_vault(vault: Vault, holder: str, identity: Identity) -> bool:
     return holder in vault.hosts and vault.hosts[holder].identity == identity
 
 
-def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certified | None:
+def _verify_certificate(vault: Vault, host: str, identity: Identity) -> HostCertificate | None:
     """Return the certificate if an accepted CA has issued it for this host, and otherwise None.
 
     While one CA replaces another, the vault has several CAs, each in its own "generation". The CA of the first
@@ -102,10 +112,10 @@ def _verify_certificate(vault: Vault, host: str, identity: Identity) -> Certifie
 
     # A cloned machine has the certificate of the original machine. So also check that the certificate's first name,
     # which is its subject, is this host's name.
-    return certified if certified and certificates.same_names(certified.names[:1], (host,)) else None
+    return certified if certified and certificates.are_same_names(certified.names[:1], (host,)) else None
 
 
-def _adopt_keystore(vault: Vault, certified: Certified, keystore: str) -> Certified:
+def _adopt_keystore(vault: Vault, certified: HostCertificate, keystore: str) -> HostCertificate:
     """Return the certificate with the Marathon keystore that is on the host, if that keystore has the right content.
 
     Generating the keystore again would give different bytes, because of its random salt. Installing those would restart

@@ -7,8 +7,9 @@ accept all its generations. A rotation has three steps: add a new generation, mo
 remove the old generation. The hosts are updated after each step, so that any two programs can always authenticate
 each other.
 
-`Vault.hosts` has the hosts' certificates. Each is a `Certified`: the certificate with its private key (`identity`), its
-names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, its "holder":
+`Vault.hosts` has the hosts' certificates. Each is a `HostCertificate`: the certificate with its private key
+(`identity`), its names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, its
+"holder":
 
 - `HOST` for a "server", which is a host with ZooKeeper, a master or Marathon. Servers also get secrets that are valid
   in the whole cluster.
@@ -40,10 +41,10 @@ from mesosctl.model.vault import (
     MARATHON,
     OPERATOR,
     SEED,
-    Certified,
     Generation,
+    HostCertificate,
     Identity,
-    Issued,
+    IssuedCertificate,
     Revocation,
     Vault,
     agent_principal,
@@ -96,7 +97,7 @@ def parse(content: bytes) -> Vault:
             rotating=document.get("rotating", len(document["generations"]) > 1),
             retired=tuple(document.get("retired", ())),
             revoked=parse_revocations(document.get("revoked", ())),
-            issued=tuple(Issued(*entry) for entry in document.get("issued", ())),
+            issued=tuple(IssuedCertificate(*entry) for entry in document.get("issued", ())),
         )
         # `Vault.authorities` skips a CA whose certificate cannot be parsed.
         has_all_cas = len(vault.authorities) == len(vault.generations)
@@ -114,8 +115,8 @@ def parse_revocations(stored: Iterable[Any]) -> tuple[Revocation, ...]:
     return tuple(Revocation(host, tuple(fingerprints), exposed) for host, fingerprints, exposed in stored)
 
 
-def _parse_certified(stored: Mapping[str, Any]) -> Certified:
-    return Certified(Identity(*stored["identity"]), stored["keystore"], tuple(stored["names"]), stored["until"])
+def _parse_certified(stored: Mapping[str, Any]) -> HostCertificate:
+    return HostCertificate(Identity(*stored["identity"]), stored["keystore"], tuple(stored["names"]), stored["until"])
 
 
 def format_for_masters(vault: Vault) -> str:
@@ -149,17 +150,19 @@ class NeededCertificate(NamedTuple):
         return self.holder == self.host.name
 
     @property
-    def is_installed(self) -> bool:
+    def belongs_on_host(self) -> bool:
         """Whether the certificate must be copied to the host.
 
         This is false in only one case: the certificate is for the ingress, and the host cannot run an ingress.
         """
         return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
 
-    def is_met_by(self, certified: Certified | None, until: datetime) -> bool:
+    def is_met_by(self, certified: HostCertificate | None, until: datetime) -> bool:
         """Return whether a certificate exists, has the needed names, and is still valid at the time `until`."""
         return bool(
-            certified and certificates.same_names(certified.names, self.names) and certified.until >= until.timestamp()
+            certified
+            and certificates.are_same_names(certified.names, self.names)
+            and certified.until >= until.timestamp()
         )
 
 
@@ -173,7 +176,7 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
     for host in cluster.hosts:
         # The extra names, such as localhost, are only for servers. An agent's certificate must not share any name with
         # a server's certificate.
-        if _is_agent_only(cluster, host):
+        if _gets_agent_certificate(cluster, host):
             yield make_need(host, agent_principal(host.name))
         elif host.roles & ROLES_WITH_CERTIFICATE:
             yield make_need(host, host.name, "localhost", "127.0.0.1", *web_ui_names)
@@ -197,7 +200,7 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
         vault = Vault(generations=(create_generation(cluster.name, now),), hosts={}, keystore=generate_password())
 
     needs = {need.holder: need for need in list_needed_certificates(cluster, domains)}
-    certificate_by_holder: dict[str, Certified] = {}
+    certificate_by_holder: dict[str, HostCertificate] = {}
     for need in needs.values():
         certificate_by_holder |= _provide_certificates(vault, need, now)
 
@@ -236,7 +239,7 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
     issued = {entry.fingerprint: entry for entry in vault.issued}
     for holder in new_holders.keys() & vault.hosts.keys():
         certificate_fingerprint = fingerprint(vault.hosts[holder].identity.certificate)
-        issued.setdefault(certificate_fingerprint, Issued(holder, certificate_fingerprint, ca_in_use))
+        issued.setdefault(certificate_fingerprint, IssuedCertificate(holder, certificate_fingerprint, ca_in_use))
 
     return replace(
         vault,
@@ -259,7 +262,7 @@ def make_revocation(vault: Vault, host: str) -> Revocation:
     return Revocation(host, tuple(dict.fromkeys(fingerprints)), exposed=vault.newest.made if was_server else 0)
 
 
-def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
+def _gets_agent_certificate(cluster: DeclaredCluster, host: Host) -> bool:
     """Return whether a host gets an agent's certificate instead of a server's certificate.
 
     Only a server's certificate can identify a TLS client. So even a plain agent gets a server's certificate in two
@@ -277,7 +280,7 @@ def _is_agent_only(cluster: DeclaredCluster, host: Host) -> bool:
     return host.has(Role.AGENT) and not host.is_server and not needs_client_certificate
 
 
-def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) -> dict[str, Certified]:
+def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) -> dict[str, HostCertificate]:
     """Return the entries of `Vault.hosts` for one needed certificate, issuing or renewing it if necessary.
 
     A Marathon host also gets a keystore. An agent that used to be a server keeps its server certificate too. The result
@@ -301,7 +304,7 @@ def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) 
     return {**former_server_entry, need.holder: certified}
 
 
-def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> Certified | None:
+def _renew_if_due(vault: Vault, need: NeededCertificate, now: datetime) -> HostCertificate | None:
     """Return the holder's certificate. Issue a new one if it is missing, has wrong names or expires soon.
 
     If this machine lacks the CA's key, nothing can be issued, and the result is the current certificate or None.

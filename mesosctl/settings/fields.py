@@ -27,7 +27,7 @@ Value = TypeVar("Value")
 
 REQUIRED: Any = dataclasses.MISSING
 """The default of a key that must be given."""
-NOTHING: Mapping[str, Any] = MappingProxyType({})
+EMPTY_MAPPING: Mapping[str, Any] = MappingProxyType({})
 """The default of a key whose value is a mapping."""
 
 _METADATA_NAME = "inventory_key"

@@ -240,12 +240,12 @@ class ListOf(Kind):
     Secrets are never split.
     """
 
-    def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", is_phrase: bool = False) -> None:
+    def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", items_are_phrases: bool = False) -> None:
         self.item = item
         self.minimum = minimum
         self.note = item.note
         self.secret = item.secret
-        self.is_phrase = is_phrase or item.secret
+        self.items_are_phrases = items_are_phrases or item.secret
         self.expected = f"a list such as [{example}]" if example else "a list"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
@@ -276,10 +276,10 @@ class ListOf(Kind):
         if isinstance(node, nodes.Sequence):
             return node.items
         if isinstance(node, nodes.Scalar) and not node.null:
-            return [node] if self.is_phrase else [*nodes.split_words(node)]
+            return [node] if self.items_are_phrases else [*nodes.split_words(node)]
         if self.secret:
             # The error message quotes the line of the file. Hide the rest of that line, which may contain the secret.
-            reader.hide(node.mark)
+            reader.hide_rest_of_line(node.mark)
         reader.error(node.mark, f"`{path[-1]}` is {describe_node(node)}", expected=self.expected)
         return None
 

@@ -55,7 +55,7 @@ KEY_BODY_LINE = re.compile(
 """Matches a line in the body of a key: base64, a header or an empty line."""
 LAST_KEY_BODY_LINE = re.compile(r"[-+ \t>]*[A-Za-z0-9+/=]*\s*")
 """Matches the last line of a key's body, which may be shorter than `KEY_BODY_LINE` allows."""
-LONE_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
+UNMARKED_KEY_LINE = re.compile(r"[-+ ](?![0-9a-fA-F]+$)[A-Za-z0-9+/]{40,}={0,2}")
 """Matches a long base64 line in a diff. The line may belong to a key whose BEGIN and END lines are not shown."""
 MAX_NON_KEY_LINES = 3
 """If a key has no END line, it counts as ended after this many consecutive lines that do not look like a key's body."""
@@ -76,7 +76,7 @@ def hide_keys(text: str) -> str:
     for line in text.split("\n"):
         masked_line, lacks_begin = tracker.mask_line(line)
         if lacks_begin:
-            _hide_above(shown)
+            _hide_trailing_key_lines(shown)
         shown.append(masked_line)
 
     next_lines = [*shown[1:], ""]
@@ -85,7 +85,7 @@ def hide_keys(text: str) -> str:
     )
 
 
-def _hide_above(lines: list[str]) -> None:
+def _hide_trailing_key_lines(lines: list[str]) -> None:
     """Hide the lines at the end of `lines` that look like the body of a key. The list is changed in place.
 
     This is called when a key's END line is found without a BEGIN line. The key's body is then already in `lines`.
@@ -130,7 +130,7 @@ class _KeyTracker:
         """Whether the block's lines begin with a diff's sign. If not, a leading `+` is part of the key."""
         self._non_key_lines = 0
         """How many consecutive lines inside a key did not look like a key's body."""
-        self._in_lone_key = False
+        self._is_in_unmarked_key = False
         """Whether the previous line of a diff looked like part of a key, although no BEGIN line came before it."""
 
     def mask_line(self, line: str) -> tuple[str, bool]:
@@ -164,7 +164,7 @@ class _KeyTracker:
 
         # Whatever precedes the first marker is taken for a diff's sign.
         self._has_diff_signs = self._diff or markers[0].start() > 0
-        self._non_key_lines, self._in_lone_key = 0, False
+        self._non_key_lines, self._is_in_unmarked_key = 0, False
         return shown + self._mask_part(line[position:], precedes_key_end=False), lacks_begin
 
     def _mask_part(self, part: str, *, precedes_key_end: bool) -> str:
@@ -189,11 +189,11 @@ class _KeyTracker:
         elif self._diff and not self._block_type:
             # A diff may show only the middle of a key. Treat a long base64 line as the start of such a key, and shorter
             # base64 lines as its continuation.
-            if LONE_KEY_LINE.fullmatch(line):
-                self._in_lone_key = True
-            elif self._in_lone_key:
-                self._in_lone_key = LAST_KEY_BODY_LINE.fullmatch(line) is not None
-            return _hide_line(line) if self._in_lone_key else line
+            if UNMARKED_KEY_LINE.fullmatch(line):
+                self._is_in_unmarked_key = True
+            elif self._is_in_unmarked_key:
+                self._is_in_unmarked_key = LAST_KEY_BODY_LINE.fullmatch(line) is not None
+            return _hide_line(line) if self._is_in_unmarked_key else line
         return line
 
 
@@ -231,15 +231,15 @@ class Mask:
 
         self._thread_state = threading.local()
         # Cache the results, because some diffs grow with the number of hosts, and most hosts report the same texts.
-        self._without_values = functools.lru_cache(maxsize=1024)(self._hide_values)
-        self._without_keys = functools.lru_cache(maxsize=256)(hide_keys)
+        self._hide_values_cached = functools.lru_cache(maxsize=1024)(self._hide_values)
+        self._hide_keys_cached = functools.lru_cache(maxsize=256)(hide_keys)
         self._lock = threading.Lock()
 
     def __call__(self, text: str) -> str:
         # Without the lock, every thread would mask the same long text before the first result is cached.
         with self._lock:
-            text = self._without_keys(text) if "\n" in text else self._hide_key_in_line(text)
-            return self._without_values(text)
+            text = self._hide_keys_cached(text) if "\n" in text else self._hide_key_in_line(text)
+            return self._hide_values_cached(text)
 
     def _hide_values(self, text: str) -> str:
         """Hide the known secrets in a text, and everything that its context shows to be a secret."""

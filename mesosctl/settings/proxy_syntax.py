@@ -102,7 +102,9 @@ def finish_proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) 
     if "password" in values and "username" not in values:
         # An invalid username is left out of `values`, and has been reported already. Listing its path in `involved`
         # suppresses this second error in that case.
-        reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
+        reader.report_at_path(
+            (*path, "password"), "a proxy password without a username", involved=((*path, "username"),)
+        )
     if "ca" in values:
         values["ca"] = form.extract_certificates(values["ca"])
 
@@ -116,5 +118,5 @@ def _check_is_unset(values: dict[str, Any], key: str, value: str, key_path: KeyP
     if isinstance(existing, Secret):
         existing = existing.value
     if existing is not None and existing != value:
-        reader.complain(key_path, f"a second, different proxy {key}", expected="one for all proxies")
+        reader.report_at_path(key_path, f"a second, different proxy {key}", expected="one for all proxies")
     return existing is None

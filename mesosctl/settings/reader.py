@@ -30,7 +30,7 @@ INVALID: Final = Invalid()
 
 
 @frozen()
-class UnplacedProblem:
+class RawProblem:
     """An error or a warning, with its line and column (`mark`).
 
     The file's name and the text of the line are added later, which makes it an `InventoryProblem`.
@@ -78,7 +78,7 @@ class SettingsReader:
         value.
         """
 
-        self.findings: dict[UnplacedProblem, None] = {}
+        self.findings: dict[RawProblem, None] = {}
         """The problems in the order in which they were reported. The dict serves as an ordered set."""
         self.hidden: dict[int, int] = {}
         """For each line with a secret, the column from which the line must not be shown."""
@@ -118,7 +118,7 @@ class SettingsReader:
         """Report an error at a position in the text. Return `INVALID`, for the caller to return instead of a value."""
         mark = at.mark if isinstance(at, Scalar) else at
         if mark not in self._invalid_yaml_positions:
-            self.findings[UnplacedProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
+            self.findings[RawProblem(Severity.ERROR, mark, message, expected, suggestion)] = None
         return INVALID
 
     def report_invalid_yaml(self, mark: Mark, message: str) -> None:
@@ -128,9 +128,9 @@ class SettingsReader:
 
     def warning(self, at: Mark | Scalar, message: str, *, expected: str = "", suggestion: str = "") -> None:
         mark = at.mark if isinstance(at, Scalar) else at
-        self.findings[UnplacedProblem(Severity.WARNING, mark, message, expected, suggestion)] = None
+        self.findings[RawProblem(Severity.WARNING, mark, message, expected, suggestion)] = None
 
-    def hide(self, mark: Mark) -> None:
+    def hide_rest_of_line(self, mark: Mark) -> None:
         """Hide a line from this position on whenever a message quotes the line, because it contains a secret."""
         self.hidden[mark.line] = min(mark.column, self.hidden.get(mark.line, mark.column))
 
@@ -144,7 +144,7 @@ class SettingsReader:
             path = path[:-1]
         return self._value_positions[path]
 
-    def complain(
+    def report_at_path(
         self,
         path: KeyPath,
         message: str,
@@ -164,4 +164,4 @@ class SettingsReader:
             if any(key_path[:length] in self._invalid_paths for length in range(len(key_path) + 1)):
                 return
 
-        self.findings[UnplacedProblem(severity, self.find_position(path), message, expected, suggestion)] = None
+        self.findings[RawProblem(severity, self.find_position(path), message, expected, suggestion)] = None

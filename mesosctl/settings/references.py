@@ -43,7 +43,7 @@ class SecretKind(Kind):
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if not isinstance(node, nodes.Scalar) or node.null or not node.text:
-            reader.hide(node.mark)
+            reader.hide_rest_of_line(node.mark)
             is_empty_text = isinstance(node, nodes.Scalar) and not node.null
             what = "empty" if is_empty_text else describe_node(node)
             return reader.error(node.mark, f"`{path[-1]}` is {what}", expected=self.expected)
@@ -157,7 +157,7 @@ class MarathonFlagValue(Free):
         return secret.value or ""
 
 
-def holds_secret(name: str, value: str) -> bool:
+def may_contain_secret(name: str, value: str) -> bool:
     """Whether the value of a setting may contain a secret, judging by the setting's name and the value's form.
 
     A value that is a path, a boolean or a number is not a secret, even if the name contains a word such as "password".
@@ -175,7 +175,7 @@ def read_literal_secret(
     value: str, mark: nodes.Mark, path: KeyPath, reader: SettingsReader, expected: str = SecretKind.expected
 ) -> Any:
     """Return a secret that is written in the inventory itself, and warn that it is in plain text."""
-    reader.hide(mark)
+    reader.hide_rest_of_line(mark)
     if not _is_one_line(value):
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
     reader.warning(mark, PLAIN_TEXT_WARNING, expected=expected)

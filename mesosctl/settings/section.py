@@ -123,7 +123,7 @@ class Section(Kind):
         )
         # The message quotes the line. If the misspelled key is `password`, for example, that line contains a secret.
         if closest_word and self._keys_by_name_or_synonym[closest_word].kind.secret:
-            reader.hide(value.mark)
+            reader.hide_rest_of_line(value.mark)
         return self._keys_by_name_or_synonym[closest_word].name if closest_word else ""
 
     def schema(self) -> dict[str, Any]:

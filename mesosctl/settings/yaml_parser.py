@@ -47,7 +47,7 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
     builder = _Builder(complain)
     loader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)(text)
     try:
-        while builder.wants_more and loader.check_event():
+        while builder.can_continue and loader.check_event():
             builder.feed(loader.get_event())
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
@@ -56,7 +56,7 @@ def parse_yaml(text: str, complain: Complain) -> Node | None:
         return None
     finally:
         loader.dispose()
-    return builder.root if builder.wants_more else None
+    return builder.root if builder.can_continue else None
 
 
 def find_end_of_flow_entry(text: str, key_position: Mark) -> Mark:
@@ -106,7 +106,7 @@ class _Builder:
 
     def __init__(self, complain: Complain) -> None:
         self.root: Node | None = None
-        self.wants_more = True
+        self.can_continue = True
         """False after an error that ends the parsing."""
         self._complain = complain
         self._open_frames: list[_Frame] = []
@@ -143,7 +143,7 @@ class _Builder:
     def _abandon(self, mark: Mark, message: str) -> None:
         """Report an error, and stop parsing."""
         self._complain(mark, message)
-        self.wants_more = False
+        self.can_continue = False
 
     def _refuse_tag(self, event: Any, mark: Mark) -> None:
         """Report an error if the event has a tag. The tags `!` and `!!str` are allowed, because they only mean

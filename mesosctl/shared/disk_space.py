@@ -69,7 +69,7 @@ class DiskSpace(NamedTuple):
         )
 
     @property
-    def free_part(self) -> float:
+    def free_fraction(self) -> float:
         """The free fraction of the bytes or of the inodes, whichever is smaller, from 0 to 1."""
         return min(
             _compute_free_fraction(self.free_bytes, self.total_bytes),
@@ -96,13 +96,13 @@ class DiskSpace(NamedTuple):
         """Return the level of pressure on the disk. With a headroom of 0, the level is either NONE or FULL."""
         if self.is_full:
             return Pressure.FULL
-        if self.free_part < headroom:
+        if self.free_fraction < headroom:
             return Pressure.SHORT
-        if headroom and self.free_part < headroom + FILLING_MARGIN:
+        if headroom and self.free_fraction < headroom + FILLING_MARGIN:
             return Pressure.FILLING
         return Pressure.NONE
 
-    def room(self, headroom: float) -> int:
+    def room_until_short(self, headroom: float) -> int:
         """Return how many bytes can be written before less than the headroom is free."""
         if self.pressure(headroom) >= Pressure.SHORT:
             return 0
@@ -110,7 +110,7 @@ class DiskSpace(NamedTuple):
 
     def room_until_filling(self, headroom: float) -> int:
         """Return how many bytes can be written before the pressure becomes FILLING."""
-        return self.room(headroom + FILLING_MARGIN)
+        return self.room_until_short(headroom + FILLING_MARGIN)
 
     def room_until_full(self) -> int:
         """Return how many bytes can be written before the disk is full."""
@@ -121,8 +121,8 @@ class DiskSpace(NamedTuple):
 
     def __str__(self) -> str:
         if self.is_fuller_in_inodes:
-            return f"{1 - self.free_part:.0%} of the inodes used, {self.free_inodes} free"
-        return f"{1 - self.free_part:.0%} used, {self.free_bytes // 2**20} MB free"
+            return f"{1 - self.free_fraction:.0%} of the inodes used, {self.free_inodes} free"
+        return f"{1 - self.free_fraction:.0%} used, {self.free_bytes // 2**20} MB free"
 
 
 def _compute_free_fraction(free: int, total: int) -> float:

@@ -36,7 +36,7 @@ The limit for `PatternSize.parts` is the expression's length in characters plus 
 _COSTLY_SECONDS = 0.0001
 """The outcome of a match is cached if the match takes longer than this."""
 _MAX_CACHED_OUTCOMES = 2**17
-_READ_DIFFERENTLY = re.compile(
+_AMBIGUOUS_TEXT = re.compile(
     r"""
       (?P<kept> \\N\{[^}]*\} | \\[^\n] )
     | (?P<newline> \\\n )            # it ends a comment for `regex`
@@ -159,7 +159,7 @@ def _escape_ambiguous_text(pattern: str) -> str:
             return token[0]
         return r"\n" if token["newline"] else "\\" + token[0]
 
-    return _READ_DIFFERENTLY.sub(escape, pattern)
+    return _AMBIGUOUS_TEXT.sub(escape, pattern)
 
 
 def _measure_sequence(sequence: Any) -> PatternSize:

@@ -17,14 +17,14 @@ from mesosctl.support.text import host_list, plural
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 
-NOTICE = timedelta(days=90)
+WARNING_PERIOD = timedelta(days=90)
 """How long before its expiry a certificate is reported."""
-INGRESS_NOTICE = timedelta(days=21)
+INGRESS_WARNING_PERIOD = timedelta(days=21)
 """How long before its expiry a certificate of the ingress is reported.
 
 This is shorter than `WARNING_PERIOD`, because certificates from public CAs are often valid for only 90 days.
 """
-LAST_DAYS = timedelta(days=14)
+CRITICAL_PERIOD = timedelta(days=14)
 """If a certificate expires within this time, the cluster is no longer shown as healthy."""
 
 
@@ -39,7 +39,7 @@ class Expiry:
 
 
 @frozen()
-class Ending:
+class ExpiryWarning:
     """A warning that one kind of certificate expires soon on some hosts.
 
     If some of the certificates have already expired, `hosts` lists only the hosts with an expired certificate.
@@ -56,12 +56,12 @@ class Ending:
         return self.left <= timedelta(0)
 
 
-def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[Ending]:
+def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetime) -> Iterator[ExpiryWarning]:
     """Yield a warning for each kind of certificate that expires soon on any host, beginning with the CA."""
     for kind, subject, warning_period in (
-        (AUTHORITY, "the certificate authority", NOTICE),
-        (HOST, "the certificate", NOTICE),
-        (INGRESS, "a certificate of the ingress", INGRESS_NOTICE),
+        (AUTHORITY, "the certificate authority", WARNING_PERIOD),
+        (HOST, "the certificate", WARNING_PERIOD),
+        (INGRESS, "a certificate of the ingress", INGRESS_WARNING_PERIOD),
     ):
         expiry_by_host: dict[str, datetime] = {}
         for host, expiries in expiries_by_host.items():
@@ -84,4 +84,4 @@ def find_expiring(expiries_by_host: Mapping[str, Iterable[Expiry]], now: datetim
         first_hosts = [host for host in hosts if expiry_by_host[host].date() == first_expiry.date()]
         if len(first_hosts) < len(hosts):
             message += f" ({host_list(first_hosts, width=40)}; later on the other hosts)"
-        yield Ending(kind, hosts, first_expiry - now, message)
+        yield ExpiryWarning(kind, hosts, first_expiry - now, message)

@@ -95,8 +95,8 @@ def _compile_init(cls: type[Any]) -> Any:
         namespace[f"_default_{member.name}"] = member.default
         namespace[f"_factory_{member.name}"] = member.default_factory
         if member.init:
-            (keyword_only if member.kw_only else positional).append(_write_parameter(member))
-        if value := _write_initial_value(member):
+            (keyword_only if member.kw_only else positional).append(_generate_parameter(member))
+        if value := _generate_initial_value(member):
             statements.append(f"_set(self, {member.name!r}, {value})")
 
     if hasattr(cls, "__post_init__"):
@@ -111,7 +111,7 @@ def _compile_init(cls: type[Any]) -> Any:
     return namespace["__init__"]
 
 
-def _write_parameter(member: Field[Any]) -> str:
+def _generate_parameter(member: Field[Any]) -> str:
     """Return the source of a field's parameter, with its default."""
     if member.default_factory is not MISSING:
         return f"{member.name}=_missing"
@@ -120,7 +120,7 @@ def _write_parameter(member: Field[Any]) -> str:
     return member.name
 
 
-def _write_initial_value(member: Field[Any]) -> str | None:
+def _generate_initial_value(member: Field[Any]) -> str | None:
     """Return the source of the value that `__init__` assigns to a field, or None if `__post_init__` must set the
     field.
     """

@@ -69,7 +69,7 @@ def find_invisible_characters(lines: Iterable[str], *, has_comments: bool = True
             yield InvisibleCharacter(number, match.start() + 1, match[0])
 
 
-def as_it_looks(text: str) -> str:
+def normalize_invisible_characters(text: str) -> str:
     """Return the text as a person sees it: unusual spaces become plain ones, and zero-width characters are removed."""
     return re.sub(f"[{_ZERO_WIDTH}]", "", re.sub(f"[{_SPACES}]", " ", text))
 

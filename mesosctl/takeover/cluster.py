@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory.initial import GivenHost, find_usual_login, free_name, make_ssh_overrides
+from mesosctl.inventory.initial import GivenHost, choose_free_name, find_usual_login, make_ssh_overrides
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Wrong
@@ -166,7 +166,7 @@ def _choose_host_name(
         form.HOST_NAME.parse(name)
     except Wrong:
         name = host.target.name
-    return name if name not in draft.hosts else free_name(set(draft.hosts))
+    return name if name not in draft.hosts else choose_free_name(set(draft.hosts))
 
 
 def _draft_host(host: SurveyedHost, programs: Mapping[Role, object], draft: Draft) -> dict[str, Any]:
@@ -235,7 +235,7 @@ def _add_unsurveyed_hosts(
         )
         # `address` may hold a host name instead of an IP address. That host name can then serve as the name too.
         name = unsurveyed.name or name_in_hosts_file or ("" if _is_address(unsurveyed.address) else unsurveyed.address)
-        unsurveyed.name = name if name and name not in draft.hosts else free_name(set(draft.hosts))
+        unsurveyed.name = name if name and name not in draft.hosts else choose_free_name(set(draft.hosts))
 
         keys: dict[str, object] = {
             "address": unsurveyed.address,
@@ -276,7 +276,7 @@ def _find_mentioned_hosts(
 
     for flags_by_host in flags_by_role.values():
         for host, program_flags in flags_by_host.items():
-            zk_address = mesos.parse_zk_url(mesos.url_of(surveys[host], program_flags))
+            zk_address = mesos.parse_zk_url(mesos.find_zk_url(surveys[host], program_flags))
             if not zk_address:
                 continue
             for server in zk_address.servers:

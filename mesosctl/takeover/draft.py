@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.spec import INVENTORY
-from mesosctl.settings.references import holds_secret
+from mesosctl.settings.references import may_contain_secret
 from mesosctl.settings.section import Section
 from mesosctl.support.text import list_some
 
@@ -93,7 +93,7 @@ class Draft:
             if common is not None:
                 agreed[name] = common
 
-            is_secret = any(holds_secret(name, value) for value in values.values() if value)
+            is_secret = any(may_contain_secret(name, value) for value in values.values() if value)
             for host, value in values.items():
                 if value != common:
                     # A remark must not show a secret value.

@@ -48,7 +48,7 @@ NON_FLAG_VARIABLES = {"native_library", "native_java_library", "home", "app_jar"
 """Variables that have a program's prefix, but are not flags. They are listed in lower case, without the prefix."""
 START_SCRIPT_VARIABLES = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
 """Maps variables of /etc/default to flags, as the start scripts in Mesosphere's and Clusterd's packages do."""
-SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
+LIBPROCESS_VARIABLE_BY_FLAG = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
 """Flags of Mesos that can also be set by a variable of libprocess, which is Mesos' networking library."""
 
 
@@ -100,7 +100,7 @@ def _parse_variables(environment: Mapping[str, str], program: str) -> dict[str, 
     is_mesos = program != "marathon"
     flags: dict[str, str] = {}
 
-    for flag, variable in SHORT.items():
+    for flag, variable in LIBPROCESS_VARIABLE_BY_FLAG.items():
         if is_mesos and variable in environment:
             flags[flag] = environment[variable]
 

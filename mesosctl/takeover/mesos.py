@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from mesosctl.model import Role
 from mesosctl.settings.flag_values import load_mesos_flags
 from mesosctl.settings.flags import OWNED_AGENT, OWNED_MASTER
-from mesosctl.settings.references import MARATHON_SECRETS, holds_secret
+from mesosctl.settings.references import MARATHON_SECRETS, may_contain_secret
 from mesosctl.takeover.draft import Draft, find_default, to_int_if_numeric
 from mesosctl.takeover.survey import Survey
 
@@ -61,7 +61,7 @@ def parse_zk_url(url: str) -> ZkAddress | None:
     )
 
 
-def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
+def find_zk_url(survey: Survey, flags: Mapping[str, str]) -> str:
     """Return the ZooKeeper address in a program's flag `zk` or `master`.
 
     If the flag is a file:// path, return the text of that file.
@@ -131,7 +131,7 @@ def draft_marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft)
     for name, value in agreed.items():
         if name in MARATHON_SECRETS:
             value = draft.refer_to_secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
-        elif holds_secret(name, value):
+        elif may_contain_secret(name, value):
             draft.remark("", f"Marathon has a secret in its flag {name}, which the inventory cannot refer to")
             continue
         draft.set(("marathon", "flags", name), to_int_if_numeric(value))
@@ -154,7 +154,7 @@ def _draft_zk_path(
     """
     # If `url` is a file:// path, the file is read from the first host.
     host = next(iter(by_host))
-    zk_address = parse_zk_url(url_of(surveys[host], {"zk": url}))
+    zk_address = parse_zk_url(find_zk_url(surveys[host], {"zk": url}))
     if not zk_address:
         if url:
             draft.remark("", f"{'.'.join(key_path)}: the address of ZooKeeper cannot be read")
@@ -188,7 +188,7 @@ def _select_usable_flags(by_host: Flags, program: str, draft: Draft) -> dict[str
                 continue
 
             # A password in the address of ZooKeeper is handled by `_draft_zk_path`.
-            if flag not in ("zk", "master") and holds_secret(flag, value):
+            if flag not in ("zk", "master") and may_contain_secret(flag, value):
                 draft.remark(host, f"{program} has a secret in its flag {flag}: put it in a file and refer to that")
                 continue
             chosen[host][flag] = value.rstrip("/") if value.startswith("/") and len(value) > 1 else value

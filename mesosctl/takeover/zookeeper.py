@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts.zookeeper import Peer, ZooKeeperFacts
 from mesosctl.settings.flags import OWNED_ZOOKEEPER
-from mesosctl.settings.references import holds_secret
+from mesosctl.settings.references import may_contain_secret
 from mesosctl.takeover.draft import Draft, to_int_if_numeric
 from mesosctl.takeover.survey import Survey
 
@@ -92,7 +92,7 @@ def _draft_setting(name: str, value: str, draft: Draft) -> None:
         draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
     elif source.startswith("zookeeper."):
         draft.set(tuple(source.split(".")), value.rstrip("/") if value.startswith("/") else to_int_if_numeric(value))
-    elif holds_secret(name, value):
+    elif may_contain_secret(name, value):
         draft.remark("", f"zoo.cfg has a secret in {name}: write it to a file, and name that with {name}Path")
     elif source:
         draft.remark("", f"{name}={value}: the servers follow from {source}")

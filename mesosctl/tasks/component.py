@@ -84,19 +84,19 @@ class Component:
     """The URL, or the host and port, at which clients reach the service on a host."""
     probe: Probe
     """How `status` and `doctor` query the service and judge its health."""
-    open_to_all: Callable[[Cluster, Host], str] = lambda cluster, host: ""
+    describe_open_access: Callable[[Cluster, Host], str] = lambda cluster, host: ""
     """Returns what anyone who can connect to the service's client port may do without a password.
 
     An example is "run commands as root". The text is empty if nothing can be changed without a password.
     """
     refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
     """Returns the reasons why a host cannot provide what the component needs. This is called for every host."""
-    removed_by: tuple[str, ...]
+    removal_modules: tuple[str, ...]
     """The modules that remove the service from a host that has lost the role, by their names in `tasks.STAGES`.
 
     Ansible no longer applies the service's Ansible role to such a host, so it must run these modules separately.
     """
-    rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
+    describe_rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
     """Returns what users lose by rolling back to a release of mesosctl that lacks this component.
 
     The text is empty if every release has the component.

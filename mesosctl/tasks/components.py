@@ -27,7 +27,7 @@ def find_open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
         for host in cluster.with_role(component.role):
-            if possible_action := component.open_to_all(cluster, host):
+            if possible_action := component.describe_open_access(cluster, host):
                 client_port = list_role_ports(cluster, component.role)[0]
                 ports.setdefault(possible_action, []).append(client_port)
                 break
@@ -45,6 +45,6 @@ def list_removal_modules(host: Host) -> list[str]:
     A service is unwanted if the host does not have its role. Some modules serve several components. Such a module is
     left out if it also belongs to a component that the host does have, because Ansible has then run it already.
     """
-    modules_by_role = {component.role: component.removed_by for component in COMPONENTS}
-    already_applied = {name for component in list_components(host) for name in component.removed_by}
+    modules_by_role = {component.role: component.removal_modules for component in COMPONENTS}
+    already_applied = {name for component in list_components(host) for name in component.removal_modules}
     return list(dict.fromkeys(name for role in Role for name in modules_by_role[role] if name not in already_applied))

@@ -36,11 +36,11 @@ def drop_unsupported_roles(cluster: Cluster, facts: Mapping[str, Facts]) -> Clus
             # `host.entry` is the host's address as the inventory lists it.
             unsupported += [earlier for earlier in previously_learned.unsupported if earlier.address == host.entry]
 
-    return learned.apply_to(cluster, replace(previously_learned, unsupported=tuple(unsupported)))
+    return learned.apply_learned(cluster, replace(previously_learned, unsupported=tuple(unsupported)))
 
 
 def _find_unsupported_roles(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Unsupported]:
-    for role in learned.optional_roles(cluster, host):
+    for role in learned.list_optional_roles(cluster, host):
         if reason := _explain_lack_of_support(cluster, role, facts):
             yield Unsupported(host.entry, str(role), reason)
 

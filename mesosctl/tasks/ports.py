@@ -160,7 +160,7 @@ def _list_zookeeper_ports(cluster: DeclaredCluster) -> Iterator[Port]:
             yield port(int(value), what, "settings", name)
 
 
-def port_advice(service: str, key: str) -> str:
+def advise_on_port_conflict(service: str, key: str) -> str:
     """Return advice for the case that another program uses a service's port. `key` is the port's inventory key.
 
     For the ingress, the advice also suggests removing the role. `mesosctl init` adds that role by default, but a

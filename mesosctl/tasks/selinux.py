@@ -41,7 +41,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if _stays_disabled(cluster, facts.selinux_config):
         # SELinux is on now, but somebody has disabled it for the next boot. Keep that, and change only the running
         # mode.
-        return [_set_running_mode(mode)]
+        return [_make_running_mode_command(mode)]
 
     wants_disabled = mode is SelinuxMode.DISABLED
     is_disabled = facts.selinux == "disabled"
@@ -51,10 +51,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     desired: list[Resource] = []
     if not is_disabled:
         # setenforce cannot disable SELinux. Permissive mode comes closest.
-        desired.append(_set_running_mode(SelinuxMode.PERMISSIVE if wants_disabled else mode))
+        desired.append(_make_running_mode_command(SelinuxMode.PERMISSIVE if wants_disabled else mode))
 
     if (wants_disabled or is_disabled) and _needs_kernel_argument(facts):
-        desired.append(_set_kernel_argument(wants_disabled=wants_disabled))
+        desired.append(_make_kernel_argument_command(wants_disabled=wants_disabled))
     desired.append(SettingLine(path=CONFIG, key="SELINUX", value=boot_mode.value))
 
     # The kernel turns SELinux on or off only at boot.
@@ -89,7 +89,7 @@ def _stays_disabled(cluster: Cluster, present_mode: str) -> bool:
     return cluster.origins.omits_selinux and present_mode == SelinuxMode.DISABLED
 
 
-def _set_running_mode(mode: SelinuxMode) -> Command:
+def _make_running_mode_command(mode: SelinuxMode) -> Command:
     """Return the command that runs `setenforce`."""
     enforce = "1" if mode is SelinuxMode.ENFORCING else "0"
     apply = f"setenforce {enforce}"
@@ -115,7 +115,7 @@ def _needs_kernel_argument(facts: Facts) -> bool:
     return facts.family == "redhat" and release.isdigit() and int(release) >= KERNEL_ARGUMENT_SINCE
 
 
-def _set_kernel_argument(*, wants_disabled: bool) -> Command:
+def _make_kernel_argument_command(*, wants_disabled: bool) -> Command:
     """Return the command that adds `selinux=0` to all kernels, or removes it. It does nothing without grubby."""
     lacks_grubby = "! command -v grubby >/dev/null"
     list_arguments = "grubby --info=ALL | grep '^args='"

@@ -130,5 +130,5 @@ class TransportError(MesosctlError):
 class NoTunnel(TransportError):
     """An SSH tunnel through a host cannot be opened: the host is down, refuses the login, or forbids forwarding."""
 
-    is_bastions = False
+    is_bastion_failure = False
     """Whether the failure happened on the host's bastion (jump host), and not on the host itself."""

@@ -193,11 +193,11 @@ class Endpoints:
 
         port = None if ssh.port == default.port else ssh.port
         # If the inventory sets no user, let the configuration choose the user. If the configuration sets no user
-        # either, our default user applies. Any `Match user` blocks (`by_user`) must then be evaluated again with that
-        # user.
+        # either, our default user applies. Any `Match user` blocks (`depends_on_user`) must then be evaluated again
+        # with that user.
         if ssh.user == default.user:
             configured = configuration.find_settings(address, port=port, host=host_name)
-            if configured.user or not configuration.by_user:
+            if configured.user or not configuration.depends_on_user:
                 return configured
         return configuration.find_settings(address, user=ssh.user, port=port, host=host_name)
 

@@ -13,7 +13,7 @@ from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 from paramiko import Message
 
-from mesosctl.model.known_hosts import matches
+from mesosctl.model.known_hosts import matches_patterns
 
 
 def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collection[bytes]) -> str:
@@ -46,6 +46,9 @@ def find_certificate_flaw(blob: bytes, name: str, authorities: Collection[bytes]
         (bool(certificate.critical_options), "has critical options"),
         (now < certificate.valid_after, "is not valid yet"),
         (now >= certificate.valid_before, "has expired"),
-        (bool(principals) and not matches(name.lower(), principals), f"is for {', '.join(principals)}, not {name}"),
+        (
+            bool(principals) and not matches_patterns(name.lower(), principals),
+            f"is for {', '.join(principals)}, not {name}",
+        ),
     )
     return next((reason for applies, reason in flaws if applies), "")

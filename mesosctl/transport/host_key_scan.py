@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from enum import StrEnum
 
 from mesosctl.model import DeclaredCluster, Host
-from mesosctl.model.known_hosts import KnownHosts, known_name
+from mesosctl.model.known_hosts import KnownHosts, format_known_hosts_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.support.frozen import frozen
@@ -189,7 +189,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
         new_findings = [finding for finding in findings if finding.key and not _is_already_stored(known, finding)]
 
         # Maps the spelling in known_hosts, such as `[name]:2222`, to the pair of name and port.
-        replaced_names = {known_name(*pair): pair for finding in new_findings for pair in finding.names}
+        replaced_names = {format_known_hosts_name(*pair): pair for finding in new_findings for pair in finding.names}
         outdated_line_numbers = {
             entry.line for pair in replaced_names.values() for entry in known.entries(*pair) if not entry.revoked
         }
@@ -203,7 +203,7 @@ def store(cluster: DeclaredCluster, findings: Iterable[HostKeyScan]) -> None:
         added_lines: list[str] = []
         for finding in new_findings:
             if finding.key:
-                names = ",".join(known_name(name, port) for name, port in finding.names)
+                names = ",".join(format_known_hosts_name(name, port) for name, port in finding.names)
                 added_lines.append(f"{names} {finding.key.text}")
         write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept_lines, *added_lines] if line))
 

@@ -24,7 +24,7 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.shared import client_tls
-from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, NOTICE, Expiry
+from mesosctl.support.expiry import AUTHORITY, HOST, INGRESS, WARNING_PERIOD, Expiry
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import bracket_ipv6
 from mesosctl.transport import TransportError, certificate_ends, server_time
@@ -348,10 +348,10 @@ def _read_certificate_expiries(connection: ssl.SSLSocket, *, has_own_authorities
     certificate: dict[str, Any] = connection.getpeercert() or {}
     since, until = (int(ssl.cert_time_to_seconds(certificate[key])) for key in ("notBefore", "notAfter"))
     if not has_own_authorities:
-        # The kind of an `Expiry` decides when the warning begins. For HOST, it begins 90 days (`NOTICE`) before the
-        # expiry. A proxy's ACME certificate may be valid for no longer than that, and would cause a warning from its
-        # first day. So a short-lived certificate gets the kind INGRESS, whose warning begins later.
-        is_short_lived = until - since <= NOTICE.total_seconds()
+        # The kind of an `Expiry` decides when the warning begins. For HOST, it begins 90 days (`WARNING_PERIOD`) before
+        # the expiry. A proxy's ACME certificate may be valid for no longer than that, and would cause a warning from
+        # its first day. So a short-lived certificate gets the kind INGRESS, whose warning begins later.
+        is_short_lived = until - since <= WARNING_PERIOD.total_seconds()
         yield Expiry(INGRESS if is_short_lived else HOST, until)
         return
 

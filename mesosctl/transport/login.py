@@ -77,8 +77,8 @@ class EncryptedKey(UnusableKey):
 class LoginRefused(TransportError):
     """A server has rejected every credential that was tried. The attributes help the caller decide what to try next."""
 
-    takes_password = False
-    is_cut_short = False
+    accepts_password = False
+    ran_out_of_attempts = False
     """Whether the server disconnected because too many keys were offered, before a password could be tried."""
     encrypted_keys: Sequence[Path] = ()
     """The key files that could not be tried, because their passphrase is missing or wrong."""
@@ -439,11 +439,11 @@ class LoginHistory:
     methods: tuple[str, ...] = ()
     """The authentication methods that the server allows. Empty until it has listed them."""
     needs_key_and_password: bool = False
-    farewell: str = ""
+    disconnect_reason: str = ""
     """The reason that the server gave for disconnecting, if it did."""
 
     @property
-    def takes_password(self) -> bool:
+    def accepts_password(self) -> bool:
         return not {"password", "keyboard-interactive"}.isdisjoint(self.methods)
 
     def record_attempt(self, label: str) -> None:
@@ -467,7 +467,7 @@ class SshLogin:
         The error's cause is usually `authentication` or `passphrase`.
         """
         # An earlier connection may have been cut off before the server listed its authentication methods.
-        if self.history.farewell:
+        if self.history.disconnect_reason:
             self._ask_for_methods(transport)
 
         steps = [self._try_password] if self._should_skip_keys() else [self._try_keys, self._try_password]
@@ -491,7 +491,7 @@ class SshLogin:
         """
         history = self.history
         has_untried_password = bool(self.typed_password) or (bool(self._password) and "password" not in history.tried)
-        return has_untried_password and history.takes_password and not history.needs_key_and_password
+        return has_untried_password and history.accepts_password and not history.needs_key_and_password
 
     def _try_keys(self, transport: SshProtocol) -> bool:
         """Offer the keys one by one, and return whether one of them completed the login.
@@ -548,20 +548,20 @@ class SshLogin:
         """Return the error for a failed login, with what was tried and advice on what to change."""
         history = self.history
         hung_up = not transport.is_active()
-        if hung_up and not transport.farewell:
+        if hung_up and not transport.disconnect_reason:
             return explain_disconnect(self.endpoint, transport.banner)
         self._ask_for_methods(transport)
-        history.farewell = transport.farewell or history.farewell
+        history.disconnect_reason = transport.disconnect_reason or history.disconnect_reason
 
         # A passphrase can help only if the server accepts keys. If it has hung up, assume that it does.
         may_accept_keys = hung_up or "publickey" in history.methods
         encrypted_keys = self.keyring.list_encrypted_keys(self.endpoint) if may_accept_keys else []
-        is_cut_short = "too many" in transport.farewell.lower() and "password" not in history.tried
+        ran_out_of_attempts = "too many" in transport.disconnect_reason.lower() and "password" not in history.tried
 
         fixes = [UNLOCK_KEY_FIX] if encrypted_keys else []
-        if is_cut_short and not self.endpoint.identities:
+        if ran_out_of_attempts and not self.endpoint.identities:
             fixes.append(TOO_MANY_KEYS_FIX)
-        if history.takes_password and "password" not in history.tried and not self.endpoint.bastion:
+        if history.accepts_password and "password" not in history.tried and not self.endpoint.bastion:
             fixes.append(GIVE_PASSWORD_FIX)
         if history.tried or not fixes:
             fixes.append(CORRECT_ROOT_LOGIN_FIX if self.endpoint.user == "root" else CORRECT_LOGIN_FIX)
@@ -571,9 +571,9 @@ class SshLogin:
 
         cause = "passphrase" if encrypted_keys and self.endpoint.identities else "authentication"
         refusal = LoginRefused(cause, self._describe_failure(), host=self.endpoint.host, fix=fix)
-        refusal.takes_password = history.takes_password
+        refusal.accepts_password = history.accepts_password
         refusal.encrypted_keys = encrypted_keys
-        refusal.is_cut_short = is_cut_short
+        refusal.ran_out_of_attempts = ran_out_of_attempts
         return refusal
 
     def _describe_failure(self) -> str:
@@ -588,6 +588,6 @@ class SshLogin:
         parts += self.problems
         if history.methods:
             parts.append(f"the server allows: {', '.join(history.methods)}")
-        if history.farewell:
-            parts.append(f"the server disconnected: {history.farewell}")
+        if history.disconnect_reason:
+            parts.append(f"the server disconnected: {history.disconnect_reason}")
         return "; ".join(parts)

@@ -78,7 +78,7 @@ def log_in(
     # Then ask for the passphrases of encrypted keys. Skip that if the operator typed a password at the start of the
     # command (`typed_ahead`), and the server accepts passwords.
     first_refusal = refusals[0]
-    if question.purpose not in prompts.typed_ahead or not first_refusal.takes_password:
+    if question.purpose not in prompts.typed_ahead or not first_refusal.accepts_password:
         for key in first_refusal.encrypted_keys:
             if try_unlock(key) and try_login(""):
                 return opened[0]
@@ -86,7 +86,7 @@ def log_in(
     # Finally ask for a password, except in three cases: the inventory has a password, the server accepts no passwords,
     # or the known password has just failed and we may not ask for another.
     has_no_other_password = bool(known_password) and not may_ask
-    if inventory_has_password or not refusals[-1].takes_password or has_no_other_password:
+    if inventory_has_password or not refusals[-1].accepts_password or has_no_other_password:
         raise refusals[-1]
 
     prompt = f"Password of {user_at_host}" if may_ask else None

@@ -95,7 +95,7 @@ class SshProtocol(NegotiatingTransport):
         self.auth_timeout = patience * 3
         self.channel_timeout = STALL_SECONDS
         self._order_algorithms(key_types)
-        self.farewell = ""
+        self.disconnect_reason = ""
         """The reason that the server gave for disconnecting, if it gave one."""
 
     @property
@@ -130,7 +130,7 @@ class SshProtocol(NegotiatingTransport):
         All other log messages are dropped. No error is lost that way, because errors also arrive as exceptions.
         """
         if str(msg).startswith("Disconnect ("):
-            self.farewell = str(msg).partition("): ")[2]
+            self.disconnect_reason = str(msg).partition("): ")[2]
 
     def open_channel(self, *args: Any, **options: Any) -> Channel:
         channel: Any = super().open_channel(*args, **options)

@@ -146,7 +146,7 @@ class SshTransport:
             try:
                 return self._attempt_login(endpoint, verify, history, typed_password)
             except LoginRefused as refusal:
-                if not refusal.is_cut_short:
+                if not refusal.ran_out_of_attempts:
                     raise
             # The server disconnected because too many keys were offered. The right key may not have been tried yet, so
             # a second connection continues with the password or the remaining keys.
@@ -473,7 +473,7 @@ class SshConnection:
         self.log_out()
         root = RootLauncher(self._host, script, on_output)
         self._session = self._open_session(root, time.monotonic() + timeout, is_bulk)
-        root.enter(self._session, self._transport.prompts, lambda: self._transport.interrupted)
+        root.wait_for_root_shell(self._session, self._transport.prompts, lambda: self._transport.interrupted)
         return self._session
 
     @contextmanager

@@ -26,7 +26,7 @@ from typing import TYPE_CHECKING
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Ssh
-from mesosctl.model.known_hosts import matches
+from mesosctl.model.known_hosts import matches_patterns
 from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
@@ -96,14 +96,14 @@ class Condition:
     def applies_to(self, name: str, values: Mapping[str, list[str]]) -> bool:
         """Return whether the criterion matches the server `name`, given the settings found so far."""
         if self.criterion == "name":
-            return matches(name, self.patterns)
+            return matches_patterns(name, self.patterns)
         subject = {
             "host": _expand_tokens(values.get("hostname", [name])[0], {"h": name}).lower(),
             "originalhost": name.lower(),
             "user": values.get("user", [_get_local_user().pw_name])[0],
             "localuser": _get_local_user().pw_name,
         }[self.criterion]
-        return matches(subject, self.patterns) is not self.negated
+        return matches_patterns(subject, self.patterns) is not self.negated
 
 
 @frozen()
@@ -138,7 +138,7 @@ class SshConfiguration:
 
     For a relative path, OpenSSH looks only in ~/.ssh. This module also looks in the folder of the including file.
     """
-    by_user: bool = False
+    depends_on_user: bool = False
     """Whether some settings depend on the user who logs in (`Match user`)."""
     _lock: threading.Lock = field(default_factory=threading.Lock)
     _asked: dict[tuple[str, str | None, int | None], Future[Settings]] = field(default_factory=dict)
@@ -413,7 +413,7 @@ class SshConfiguration:
         """Yield the conditions of a `Match` line, stopping at the first criterion that only OpenSSH can evaluate."""
         words = [word for word in re.split(r"[\s=]+", text) if word]
         has_user_criterion = any(word.lower() in ("user", "!user") for word in words)
-        self.by_user = self.by_user or has_user_criterion
+        self.depends_on_user = self.depends_on_user or has_user_criterion
 
         while words:
             criterion = words.pop(0).lower()

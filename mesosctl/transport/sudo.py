@@ -106,7 +106,7 @@ class RootLauncher:
             script = f"{self._login_greeting.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
         self.command = encode_for_any_shell(script)
 
-    def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
+    def wait_for_root_shell(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
         """Answer sudo's password prompt, if there is one, and wait for root's shell.
 
         Raise TransportError on failure.

@@ -96,7 +96,7 @@ class Forwarder:
             # been sent yet, so report the cause `unreachable` instead.
             cause = "unreachable" if error.cause == "connection-lost" else error.cause
             failure = NoTunnel(cause, error.what, host=carrier.name, fix=error.fix)
-            failure.is_bastions = isinstance(error, BastionError)  # whether it is the bastion's failure
+            failure.is_bastion_failure = isinstance(error, BastionError)  # whether it is the bastion's failure
         except MesosctlError as error:
             failure = NoTunnel("ssh-config", error.what, host=carrier.name, fix=error.fix)
 
@@ -164,7 +164,7 @@ class Forwarder:
         if any(failure.cause not in HOST_DOWN_CAUSES for failure in failures):
             return False
 
-        bastion_failures = [failure for failure in failures if failure.is_bastions]
+        bastion_failures = [failure for failure in failures if failure.is_bastion_failure]
         failed_bastions = [self._find_bastion(self._cluster.host(failure.host)) for failure in bastion_failures]
         return not failed_bastions or self._find_bastion(carrier) not in failed_bastions
 

@@ -75,7 +75,7 @@ def _choose_login(cluster: Cluster, node: Node, role: Role, sender: str) -> Logi
         return endpoints.find_agent_login(cluster, endpoints.build_service_url(cluster, node, role))
 
     login, vault = endpoints.find_login(cluster, role), cluster.vault
-    if login and vault and vault.is_confined(sender):
+    if login and vault and vault.was_never_server(sender):
         current_password = vault.derive_passwords(METRICS)[0]
         return Login(METRICS, current_password)
     return login

@@ -159,7 +159,7 @@ def _compare_by_dry_run(context: ClusterReader) -> dict[str, FileComparison]:
     survey = SurveyedRun(cluster=context.cluster, hosts=context.limit.hosts, facts=selected, servers=servers)
     cluster = prepare_cluster_for_run(survey, PREPARED_COMPONENTS, store=False)
 
-    steps = workflow.steps_for(context.limit)
+    steps = workflow.build_bootstrap_steps(context.limit)
     selector = _FileSelector(cluster)
     file_steps = [replace(step, resources=partial(selector.select_files, step)) for step in steps]
 

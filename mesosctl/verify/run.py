@@ -110,8 +110,8 @@ def run(
         fix = "correct that file, or choose another folder"
         raise UsageError(f"--suite cannot be loaded:\n{plugin.report_mask(message)}", fix=fix)
 
-    if plugin.defects:
-        raise MesosctlError("the suite cannot run:\n" + plugin.report_mask("\n".join(plugin.defects)))
+    if plugin.pytest_errors:
+        raise MesosctlError("the suite cannot run:\n" + plugin.report_mask("\n".join(plugin.pytest_errors)))
     if plugin.error:
         raise plugin.error
     return plugin.list_omissions()
@@ -153,7 +153,7 @@ class Plugin(Fixtures):
         self._selection = selection
         self._suite = suite
         self._parallel = parallel
-        self._tell = tell
+        self._report_result = tell
         self._mask = Mask(cluster)
         """Hides whole secrets in connection errors."""
         self.report_mask = ReportMask(cluster)
@@ -165,7 +165,7 @@ class Plugin(Fixtures):
         """All tests, whether or not they are selected."""
         self._selected_checks: set[str] = set()
         """The names of the shipped checks that are to run."""
-        self._check_outcomes: list[CheckOutcome] = []
+        self._shipped_outcomes: list[CheckOutcome] = []
         """The outcomes of the shipped checks on all hosts, without the outcomes of the user's tests."""
         self._user_test_omissions: list[Omission] = []
         """The user's modules that skip themselves, and the user's tests that apply to no host."""
@@ -176,7 +176,7 @@ class Plugin(Fixtures):
         """The connection error that ended the host's checks early. Used only in a host's process."""
 
         self.has_collected = False
-        self.defects: list[str] = []
+        self.pytest_errors: list[str] = []
         """The errors that stopped pytest itself."""
         self.error: MesosctlError | None = None
         """The error that stopped this plugin."""
@@ -186,7 +186,7 @@ class Plugin(Fixtures):
         tests.
         """
         compared = self._file_comparisons or ()
-        omissions = list_omissions(self._cluster, self._selected_checks, self._check_outcomes, compared=compared)
+        omissions = list_omissions(self._cluster, self._selected_checks, self._shipped_outcomes, compared=compared)
         # All cases of a parametrized test give the same omission, so drop the duplicates.
         return [*omissions, *dict.fromkeys(self._user_test_omissions)]
 
@@ -211,17 +211,17 @@ class Plugin(Fixtures):
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
-            self.defects.append(report.longreprtext)
+            self.pytest_errors.append(report.longreprtext)
 
     def pytest_internalerror(self, excrepr: object) -> None:
-        self.defects.append(str(excrepr))
+        self.pytest_errors.append(str(excrepr))
 
     def pytest_runtestloop(self, session: pytest.Session) -> bool:
         """Run the tests that apply to the selected hosts, unless collecting them has failed.
 
         Always returns True, which tells pytest not to run its own test loop.
         """
-        if self.defects:
+        if self.pytest_errors:
             return True
 
         # `session.items` no longer has the tests that `-k` excludes. So those are not wrongly reported as applying to
@@ -309,8 +309,8 @@ class Plugin(Fixtures):
             at_most = max(1, min(self._parallel, HOSTS_PER_CPU * (os.cpu_count() or 1)))
             results = []
             for result, outcomes in map_forked(places, check_place, at_most):
-                self._check_outcomes += outcomes
-                self._tell(result)
+                self._shipped_outcomes += outcomes
+                self._report_result(result)
                 results.append(result)
             return results
 

@@ -99,7 +99,7 @@ def _options() -> argparse.Namespace:
 def hosts(name: str, keep: bool, count: int = len(MASTERS) + len(AGENTS)) -> Iterator[Lab]:
     """The lab of that name. One that is made now goes away at the end, with all that was kept of it, unless it is to
     stay."""
-    there = name in [each.name for each in lab.labs()]
+    there = name in [each.name for each in lab.list_labs()]
     state = state_home() / name
     old = state.exists()
     try:

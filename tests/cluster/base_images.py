@@ -8,7 +8,7 @@ from pathlib import Path
 
 from mesosctl.distribution.debian import find_package_source
 from mesosctl.lab import ImageKind, Release, UserImage
-from mesosctl.lab.builds import build_image, has_image, recipe_hash, remove_outdated
+from mesosctl.lab.builds import build_image, has_image, recipe_hash, remove_outdated_images
 from mesosctl.lab.docker import DockerEngine, ensure_engine
 from mesosctl.lab.image import MERGED_USR
 from mesosctl.lab.state import hold_machine_lock
@@ -76,7 +76,7 @@ def _built(docker: DockerEngine, repository: str, dockerfile: str) -> UserImage:
     tag = f"{repository}:{recipe_hash(dockerfile)}"
     if not has_image(docker, tag):
         build_image(docker, tag, dockerfile.encode(), _quiet)
-        remove_outdated(docker, repository, {tag})
+        remove_outdated_images(docker, repository, {tag})
     return UserImage(tag)
 
 

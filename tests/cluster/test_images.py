@@ -96,7 +96,7 @@ def test_an_unfit_image_leaves_no_lab(name: str, instruction: str, error: type[E
     image = base_images.derived(base_images.debian(), f"mesosctl-test-{name}", instruction)
     with pytest.raises(error, match=said):
         lab.up(f"t{os.getpid()}-unfit", 1, release=image)
-    assert f"t{os.getpid()}-unfit" not in [one.name for one in lab.labs()]
+    assert f"t{os.getpid()}-unfit" not in [one.name for one in lab.list_labs()]
 
 
 def desk_of(hosts: Lab, folder: Path) -> Desk:

@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.cluster.rhel import rhel_lab
@@ -109,7 +109,7 @@ def test_dnf_installs_updates_except_held_ones(state_home, tmp_path):
         cluster.sh("h1", USE_REPOSITORY)
 
         def install(held):
-            program = assemble([f"limit=300\nos_updates 0 dnf '{held}'\n"], nonce="N", write=True)
+            program = assemble_program([f"limit=300\nos_updates 0 dnf '{held}'\n"], nonce="N", write=True)
             return lab.exec("h1", ["sh"], stdin=program.encode()).stdout.decode().splitlines()[-2].strip()
 
         assert install(held=PACKAGE) == "N 0 ok"

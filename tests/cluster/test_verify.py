@@ -151,12 +151,12 @@ def undo(cluster: Cluster, host: str, item: Break) -> None:
 
 def rounds() -> Iterator[dict[str, list[Break]]]:
     """Which promises are broken at once, by host: each once on some host, those of every host on agents too."""
-    masters, agents, of_all = list(OF_MASTERS), list(OF_AGENTS), list(ANY)
-    while masters or agents or of_all:
+    masters, agents, require_all_answers = list(OF_MASTERS), list(OF_AGENTS), list(ANY)
+    while masters or agents or require_all_answers:
         yield {
             host: [queue.pop()]
             for host in (*MASTERS, *AGENTS)
-            if (queue := (masters if host in MASTERS else agents) or of_all)
+            if (queue := (masters if host in MASTERS else agents) or require_all_answers)
         }
 
 
@@ -258,8 +258,8 @@ def test_no_marathon(sound: Cluster) -> None:
         sound.sh(host, "systemctl stop marathon")
     try:
         of_hosts = {(host, "test_marathon_answers") for host in MASTERS}
-        of_all = {("cluster", "test_one_marathon_leads"), ("cluster", "test_marathon_framework")}
-        sound.comes_to_break(of_hosts | of_all)
+        require_all_answers = {("cluster", "test_one_marathon_leads"), ("cluster", "test_marathon_framework")}
+        sound.comes_to_break(of_hosts | require_all_answers)
     finally:
         for host in MASTERS:
             sound.sh(host, "systemctl start marathon")
@@ -271,10 +271,10 @@ def test_no_master(sound: Cluster) -> None:
     try:
         of_masters = {(host, test) for host in MASTERS for test in ("test_master_runs", "test_redirects")}
         of_agents = {(host, "test_registered") for host in AGENTS}
-        of_all = {
+        require_all_answers = {
             ("cluster", test) for test in ("test_one_leading_master", "test_masters_agree", "test_marathon_framework")
         }
-        sound.comes_to_break(of_masters | of_agents | of_all)
+        sound.comes_to_break(of_masters | of_agents | require_all_answers)
     finally:
         for host in MASTERS:
             sound.sh(host, "systemctl start mesos-master")

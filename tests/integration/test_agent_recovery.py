@@ -31,7 +31,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.resources import Resources
-from mesosctl.tasks.mesos.service import task_functions
+from mesosctl.tasks.mesos.service import build_task_functions
 from tests import processes
 from tests.integration.agent import TERMINAL
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
@@ -198,7 +198,9 @@ def test_reset_ends_executors_that_wait_for_a_stopped_agent(site: Site) -> None:
     assert '"recovery_timeout":3144960000.0' in next(site.meta.rglob("run.info")).read_text()
 
     stopped = ServiceConfiguration(flags={"work_dir": work_dir})
-    functions = task_functions(replace(make_typical_facts("debian"), init="script", mesos=MesosFacts(agent=stopped)))
+    functions = build_task_functions(
+        replace(make_typical_facts("debian"), init="script", mesos=MesosFacts(agent=stopped))
+    )
     without_services = "unit() { :; }; task_containers() { :; }"
     subprocess.run(["sh", "-c", f"{functions}\n{without_services}\nend_agent"], check=True)
 

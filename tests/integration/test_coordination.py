@@ -192,11 +192,11 @@ def test_without_zookeeper_there_is_no_leader_once_the_session_may_have_ended(zo
     async def scenario() -> None:
         async with candidate(zookeeper.url(path), "a", SHORT_TIMEOUT) as election:
             await until(election, lambda: election.leads)
-            assert election.valid
+            assert election.has_valid_lease
             zookeeper.pause()
             try:
                 await until(election, lambda: not election.leads)
-                assert not election.valid
+                assert not election.has_valid_lease
                 assert election.leader is None
             finally:
                 zookeeper.resume()
@@ -239,7 +239,7 @@ def test_a_candidate_that_withdraws_leaves_no_process(zookeeper: ZooKeeper, path
             await until(election, lambda: election.leads)
             (shell,) = set(processes.children(os.getpid())) - before
         assert not processes.is_alive(shell)
-        assert not election.valid
+        assert not election.has_valid_lease
 
     asyncio.run(scenario())
 

@@ -423,16 +423,16 @@ def test_the_edition_ends_prefixes_at_a_slash_and_gives_each_app_a_cookie(ingres
     ingress.deploy("/s/api", api, PATH="-i /api", HTTP_BACKEND_PROXYPASS_PATH="/api", **shop)
     ingress.sync()
 
-    def arrival(path):
+    def migration(path):
         echo = ingress.ask("shop.example.com", path).echo
         return "api" if echo["port"] in [task.server_port for task in api] else "web", echo["path"]
 
-    assert [arrival(path) for path in ("/api", "/api?a", "/API/items")] == [
+    assert [migration(path) for path in ("/api", "/api?a", "/API/items")] == [
         ("api", "/"),
         ("api", "/?a"),
         ("api", "/items"),
     ]
-    assert [arrival(path) for path in ("/api-docs/a", "/api.js")] == [("web", "/api-docs/a"), ("web", "/api.js")]
+    assert [migration(path) for path in ("/api-docs/a", "/api.js")] == [("web", "/api-docs/a"), ("web", "/api.js")]
 
     jar, answering = SimpleCookie(), set()
     for path in ("/", "/api/") * 4:
@@ -447,7 +447,7 @@ def test_the_edition_ends_prefixes_at_a_slash_and_gives_each_app_a_cookie(ingres
     as_before = ingress.ask("shop.example.com", headers=FORGED)
     assert as_before.headers["Set-Cookie"].startswith("mesosphere_server_id=")
     assert (as_before.echo["x-real-ip"], as_before.echo["x-forwarded-for"]) == ("10.0.0.9", OUTSIDE)
-    assert arrival("/api.js") == ("api", "/.js")
+    assert migration("/api.js") == ("api", "/.js")
 
 
 @pytest.mark.parametrize(("checked", "method", "reached"), [(True, "GET", 2), (True, "POST", 1), (False, "GET", 1)])

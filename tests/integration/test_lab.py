@@ -264,13 +264,13 @@ def test_down_cleans_up_after_a_crash(three: Lab) -> None:
         eventually(lambda: bool(labelled(three.docker, name)))
         os.killpg(crashing.pid, signal.SIGKILL)
     try:
-        assert name in {one.name for one in lab.labs()}
+        assert name in {one.name for one in lab.list_labs()}
         with pytest.raises(RefusedError, match="not finished"):
             lab.up(name, 3)
     finally:
         assert lab.down(name)
     assert labelled(three.docker, name) == []
-    assert name not in {one.name for one in lab.labs()}
+    assert name not in {one.name for one in lab.list_labs()}
 
 
 def test_remains_of_a_killed_build_go_without_what_is_mounted_in_them(tmp_path: Path) -> None:

@@ -78,7 +78,7 @@ class Machine:
 
     def probes(self):
         printed = self.sh(probe_clients.build_names_program(CLUSTER), strict=False)
-        return [probe.result for probe in probe_clients.read_names("h", printed)]
+        return [probe.result for probe in probe_clients.parse_name_results("h", printed)]
 
     def works(self):
         return self.probes() == ["passed", "passed"]

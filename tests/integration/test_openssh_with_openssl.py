@@ -13,7 +13,7 @@ import pytest
 from mesosctl.engine.scripts import TELL, render_script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.operations.parts import package_removals
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from tests.repositories import needs_dnf, rpm_repository
 
 pytestmark = [pytest.mark.slow, needs_dnf]
@@ -45,7 +45,7 @@ def root(rpms: Path, tmp_path: Path) -> Path:
 
 
 def run(root: Path, *body: str) -> PrintedValues:
-    program = assemble([TELL, f"PATH={root}:$PATH limit=120\n", *body], nonce="n", write=False)
+    program = assemble_program([TELL, f"PATH={root}:$PATH limit=120\n", *body], nonce="n", write=False)
     answer = PrintedValues("n")
     for line in subprocess.check_output(["sh", "-s"], input=program, text=True).splitlines():
         answer.add_line(line)

@@ -45,7 +45,7 @@ def behind(url: ProxyUrl, password: str = PASSWORD, **others: Any) -> Proxy:
 
 
 def trial(proxy: Proxy, *wrapper: str, **options: str) -> ProxyTrial:
-    [only] = proxy_trial.read(proxy, answer_to(proxy_trial.build_program(proxy), *wrapper, **options))
+    [only] = proxy_trial.parse_trials(proxy, answer_to(proxy_trial.build_program(proxy), *wrapper, **options))
     return only
 
 
@@ -99,7 +99,7 @@ def test_the_trial_needs_only_bash_and_passes_the_password_to_no_program(squid: 
 def test_answers_of_other_proxies(said: str, result: str) -> None:
     answer = PrintedValues("-")
     answer.add_line(f"- trial 0 {said}")
-    assert [each.result for each in proxy_trial.read(behind(ProxyUrl("http", "proxy", 1)), answer)] == [result]
+    assert [each.result for each in proxy_trial.parse_trials(behind(ProxyUrl("http", "proxy", 1)), answer)] == [result]
 
 
 OLD = "http://joe:s3@c/ret@old:3000/"
@@ -117,7 +117,7 @@ def overrides(root: Path, path: str, content: str, **tools: bool) -> list[ProxyO
     proxy = behind(ProxyUrl("http", "new", 3128), "p@ss", tools=ProxyTools(**tools))
     host = Host(name="h1", address="127.0.0.1", roles=frozenset({Role.AGENT}))
     cluster = Cluster(name="c", path=Path("inventory.yaml"), state_dir=Path("state"), hosts=(host,), proxy=proxy)
-    return proxy_overrides.read(proxy, answer_to(proxy_overrides.build_program(cluster, host, str(root))))
+    return proxy_overrides.parse_overrides(proxy, answer_to(proxy_overrides.build_program(cluster, host, str(root))))
 
 
 @pytest.mark.parametrize(

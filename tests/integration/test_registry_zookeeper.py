@@ -48,7 +48,7 @@ def test_a_successor_finds_what_was_written_and_shuts_the_old_one_out(zookeeper:
 def test_reads_data_of_a_released_version(zookeeper: ZooKeeper, path: str, program: str) -> None:
     async def scenario() -> None:
         async with connected(zookeeper.url(path)) as session:
-            await session.ensure(f"/{path}")
+            await session.ensure_path(f"/{path}")
             create = [
                 methodcaller("create", f"/{path}{node}", value, acl=session.acl)
                 for node, value in recorded.nodes().items()
@@ -65,7 +65,7 @@ def test_a_registry_of_a_later_release_is_left_alone(zookeeper: ZooKeeper, path:
     async def scenario() -> None:
         async with connected(zookeeper.url(path)) as session:
             root = f"/{path}/registry"
-            await session.ensure(root)
+            await session.ensure_path(root)
             await session.transaction([methodcaller("set_data", root, b'7 {"format":2}')])
             _, before = await session.get(root)
             with pytest.raises(UnknownFormatError, match=f"The ZooKeeper node {root} is in format 2"):

@@ -24,7 +24,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
 from mesosctl.model.report import Status
 from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, parse_answer
-from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble, compile_program
+from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble_program, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import (
     Account,
@@ -733,7 +733,7 @@ def test_packages_get_another_version_and_others_keep_theirs(box: Box, source: N
     def ask() -> HostPackages:
         answer = PrintedValues("x")
         head = render_script("operations/upgrade/package_versions.sh", {"manager": "apt", "wanted": "ours="})
-        for line in box.sh(assemble([TELL, head], nonce="x", write=False)).splitlines():
+        for line in box.sh(assemble_program([TELL, head], nonce="x", write=False)).splitlines():
             answer.add_line(line)
         return parse_answer(answer)
 

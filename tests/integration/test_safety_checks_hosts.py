@@ -112,10 +112,10 @@ def facts(lab: Lab, made: Cluster) -> Facts:
 
 def refused(lab: Lab, made: Cluster) -> dict[str, str]:
     """What each refusal says, by id. The other hosts of the cluster are new."""
-    return judged(made, facts(lab, made))
+    return changes_to_validate(made, facts(lab, made))
 
 
-def judged(made: Cluster, its: Facts) -> dict[str, str]:
+def changes_to_validate(made: Cluster, its: Facts) -> dict[str, str]:
     everything = {host.name: make_typical_facts("debian") for host in made.hosts} | {"h1": its}
     return {refusal.id: refusal.text for refusal in safety_checks.find_refusals(made, everything)}
 
@@ -161,11 +161,11 @@ def test_each_layout(plain_host: Lab, set_up: Callable[..., None], prefix: str, 
     made = declared(prefix, home)
     set_up(made, init)
     its = facts(plain_host, made)
-    assert judged(made, its) == {}
+    assert changes_to_validate(made, its) == {}
     for refusal, other in changes(made).items():
-        assert refusal in judged(other, its)
+        assert refusal in changes_to_validate(other, its)
     principal = replace(made, marathon=replace(made.marathon, flags={"mesos_authentication_principal": "m"}))
-    assert judged(principal, its) == {}
+    assert changes_to_validate(principal, its) == {}
     alone = safety_checks.find_refusals(principal, {"h1": its})
     assert "marathon-principal" in [refusal.id for refusal in alone], "the other agents would tell the former one"
     changed = replace(  # what is in place counts, although the inventory names other places by now

@@ -22,7 +22,7 @@ import pytest
 
 from mesosctl.model import NODE_KEY, Hardening, Host, Secret
 from mesosctl.model.state import ClusterState
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.transport import TransportError, own_login
 from mesosctl.transport import session as session_module
 from mesosctl.transport.prompts import share_prompts
@@ -568,7 +568,7 @@ class TestSharedShell:
             lines.append(line)
             shared.interrupt()
 
-        program = assemble(["echo $$\n_out=$(while :; do sleep 0.1; done)\n"], nonce="N", write=False)
+        program = assemble_program(["echo $$\n_out=$(while :; do sleep 0.1; done)\n"], nonce="N", write=False)
         with pytest.raises(TransportError):
             shared.connect(host).run(program, hang_up, timeout=30)
         eventually(lambda: not processes.is_alive(int(lines[0])))

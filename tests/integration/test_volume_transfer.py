@@ -166,7 +166,7 @@ def orphan_all_volumes(store: Store) -> None:
 def orphans_by_doctor(store: Store) -> tuple[list[str], list[str]]:
     """The apps whose orphaned volumes are causes, and those that are warnings."""
     facts = {"h1": replace(make_typical_facts("debian"), mesos=MesosFacts(volume_paths=("some",)))}
-    found = orphaned_volumes.find_orphaned(store.context.cluster, facts, ClusterStatus(hosts=()))
+    found = orphaned_volumes.find_orphans(store.context.cluster, facts, ClusterStatus(hosts=()))
     return [volume.app for volume in found.awaited], [volume.app for volume in found.left_over]
 
 

@@ -78,7 +78,7 @@ def each_passphrase_is_stretched_once():
     derive, derived = sealed._derive_keys, {}
 
     def remembered(passphrase, salt):
-        inputs = (passphrase.reveal(), salt, sealed.COST)
+        inputs = (passphrase.reveal(), salt, sealed.SCRYPT_COST)
         if inputs not in derived:
             derived[inputs] = derive(passphrase, salt)
         return derived[inputs]

@@ -156,7 +156,7 @@ class Machine:
     def _enter(self):
         self._monkeypatch.chdir(self._home)
         self._monkeypatch.setenv("MESOSCTL_STATE", str(self._home / "state"))
-        self._monkeypatch.setattr("mesosctl.engine.lock.owner", lambda: f"{self._home.name}@office")
+        self._monkeypatch.setattr("mesosctl.engine.lock.describe_operator", lambda: f"{self._home.name}@office")
 
 
 class Team:

@@ -35,7 +35,7 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.report import Report
-from mesosctl.operations.access.secure import Rotated, Secure, SecureChange, SecurePlan, list_unrotated_passwords
+from mesosctl.operations.access.secure import Secure, SecureChange, SecureOutcome, SecurePlan, list_unrotated_passwords
 
 EXPORT_ADVICE = "mesosctl state export FILE, to keep a copy of the new keys"
 """The next step that is suggested after new keys have been created."""
@@ -77,7 +77,7 @@ def secure(
 
 
 @dataclass
-class SecureView(ClusterView[SecurePlan, Rotated]):
+class SecureView(ClusterView[SecurePlan, SecureOutcome]):
     """Prints the plan and the result of `secure`, and decides its exit code and its JSON or YAML document."""
 
     change: SecureChange
@@ -90,7 +90,7 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
         self.show_changes(plan, diffs=dry_run)
         _describe_plan(self.cluster, self.change, plan)
 
-    def show_result(self, plan: SecurePlan, outcome: Rotated | None) -> None:
+    def show_result(self, plan: SecurePlan, outcome: SecureOutcome | None) -> None:
         """Print the result, how to log in, and the next step. For a paused rotation, print only how to continue."""
         if outcome and outcome.is_paused:
             for line in format_pause_message(self.cluster, "secure --rotate"):
@@ -105,12 +105,12 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
             has_new_keys = self.makes_keys and not self.dry_run
             echo(f"\nNext: {EXPORT_ADVICE if has_new_keys else 'mesosctl status'}", wrap=True)
 
-    def exit_code(self, plan: SecurePlan, outcome: Rotated | None) -> ExitCode:
+    def exit_code(self, plan: SecurePlan, outcome: SecureOutcome | None) -> ExitCode:
         if report := self._get_report(plan, outcome):
             return summary.choose_exit_code(report)
         return ExitCode.CHANGES_PENDING if self.dry_run else ExitCode.OK
 
-    def document(self, plan: SecurePlan | None, outcome: Rotated | None) -> Fields:
+    def document(self, plan: SecurePlan | None, outcome: SecureOutcome | None) -> Fields:
         """Return the fields for --output. The hosts' report is included only if the command has run to its end."""
         fields: Fields = {"new_keys": self.makes_keys, "runs": [], "change": str(self.change)}
         if self.change is SecureChange.ROTATE:
@@ -125,7 +125,7 @@ class SecureView(ClusterView[SecurePlan, Rotated]):
                 fields |= summary.build_document(report) if report else {}
         return fields
 
-    def _get_report(self, plan: SecurePlan, outcome: Rotated | None) -> Report | None:
+    def _get_report(self, plan: SecurePlan, outcome: SecureOutcome | None) -> Report | None:
         """Return the report of what has changed on the hosts, or None if there is no single report.
 
         Only BOOTSTRAP has a single report. TURN_ON and ROTATE make several passes over the hosts.

@@ -16,7 +16,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
-from mesosctl.cli.common import needless_yes_option
+from mesosctl.cli.common import ignored_yes_option
 from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView
@@ -41,7 +41,7 @@ from mesosctl.support.text import plural
 @force_option
 @accept_mistake_option
 @deployment_options
-@needless_yes_option
+@ignored_yes_option
 def scale(
     id: str,
     instances: int,
@@ -79,7 +79,7 @@ class ScaleView(AppsView[AppsPlan]):
 @rollback_option
 @force_option
 @release_options
-@needless_yes_option
+@ignored_yes_option
 def restart(
     id: str,
     rollback: bool,
@@ -113,7 +113,7 @@ class RestartView(AppsView[RestartPlan]):
 @id_argument
 @click.argument("name", metavar="INSTANCE")
 @deployment_options
-@needless_yes_option
+@ignored_yes_option
 def kill(
     id: str, name: str, dry_run: bool, options: WaitOptions, quiet: bool, connection: ClusterConnection
 ) -> ExitCode:
@@ -143,7 +143,7 @@ class KillView(AppsView[KillPlan]):
 @accept_mistake_option
 @force_option
 @release_options
-@needless_yes_option
+@ignored_yes_option
 def update(
     id: str,
     changes: tuple[str, ...],

@@ -17,7 +17,7 @@ from mesosctl.cli.output.times import format_age
 from mesosctl.cli.screen import echo, render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import format_old_and_new
-from mesosctl.inspection.apps.history import AppPast, SpecVersion, fetch_history
+from mesosctl.inspection.apps.history import AppHistory, SpecVersion, fetch_history
 
 if TYPE_CHECKING:
     from mesosctl.clients.answers import EventAnswer
@@ -44,7 +44,7 @@ def history(id: str, limit: int, output: str, connection: ClusterConnection) -> 
     render(fetch_history(connection, id, limit), output, text=_show_history, document=_make_document)
 
 
-def _show_history(app_history: AppPast) -> None:
+def _show_history(app_history: AppHistory) -> None:
     if app_history.versions:
         rows = [row for version in app_history.versions for row in _make_version_rows(version)]
         print_table([("VERSION", "AGE", "BY", "FAILURES", "CHANGE"), *rows])
@@ -81,7 +81,7 @@ def _make_event_row(event: EventAnswer) -> tuple[str, ...]:
     return event.time, format_age(event.time), event.by or "-", message
 
 
-def _make_document(app_history: AppPast) -> dict[str, object]:
+def _make_document(app_history: AppHistory) -> dict[str, object]:
     """Return the JSON or YAML output. It names the changed fields, but omits their values, which may be secrets."""
     versions = [
         {

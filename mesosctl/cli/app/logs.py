@@ -17,7 +17,7 @@ from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.log_stream import LogLines, LogStream
 from mesosctl.inspection.apps.logs import STREAMS
-from mesosctl.inspection.apps.lookup import absolute, suggesting
+from mesosctl.inspection.apps.lookup import absolute, suggest_ids_if_not_found
 from mesosctl.support.text import printable
 
 COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
@@ -69,8 +69,8 @@ def logs(
 
     # Make the id absolute: `web` becomes `/web`.
     id = absolute(id)
-    # If the app does not exist, `suggesting` adds the ids of similar apps to the error.
-    with suggesting(connection, id):
+    # If the app does not exist, `suggest_ids_if_not_found` adds the ids of similar apps to the error.
+    with suggest_ids_if_not_found(connection, id):
         stream = LogStream(connection.open_logs(agent_user), id, file_names, instance or "", follows=follow)
     if stream.is_empty and not follow:
         what = f"{id} has no {'such instance' if instance else 'instances'}"

@@ -12,7 +12,7 @@ from collections.abc import Callable
 import click
 
 from mesosctl.cli.app.options import deployment_options, force_option, release_options
-from mesosctl.cli.common import needless_yes_option, yes_option
+from mesosctl.cli.common import ignored_yes_option, yes_option
 from mesosctl.cli.connection import id_argument
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
@@ -43,7 +43,7 @@ _EFFECTS_OF_CANCELLING = {
 @accept_mistake_option
 @force_option
 @release_options
-@needless_yes_option
+@ignored_yes_option
 def rollback(
     id: str,
     to: str | None,
@@ -109,11 +109,11 @@ class CancelView(AppsView[CancelPlan]):
     def __init__(self, *, quiet: bool, suggest: Callable[[str], str]) -> None:
         super().__init__(quiet=quiet)
         self._suggest = suggest
-        self._abandoned: str | None = None
+        self._abandoned_deployment: str | None = None
         """With `--keep`, the id of the deployment that is stopped without being undone. Otherwise None."""
 
     def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
-        self._abandoned = plan.deployment if plan.keeps else None
+        self._abandoned_deployment = plan.deployment if plan.keeps else None
         if not plan.deployment:
             self.show_unless_quiet(
                 f"{plan.id} is not being deployed; to undo its last change: {self._suggest(f'rollback {plan.id}')}"
@@ -125,5 +125,5 @@ class CancelView(AppsView[CancelPlan]):
         return False
 
     def show_outcome(self, plan: CancelPlan, outcome: AppsOutcome) -> None:
-        if self._abandoned:
-            self.show_unless_quiet(f"✔ the deployment {self._abandoned} is cancelled", "green")
+        if self._abandoned_deployment:
+            self.show_unless_quiet(f"✔ the deployment {self._abandoned_deployment} is cancelled", "green")

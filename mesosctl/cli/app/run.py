@@ -8,7 +8,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.app.options import force_option, release_options
-from mesosctl.cli.common import needless_yes_option
+from mesosctl.cli.common import ignored_yes_option
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.apps import AppsView, will
 from mesosctl.cli.output.verdict import accept_mistake_option
@@ -40,7 +40,7 @@ from mesosctl.operations.apps.tracking import WaitOptions
 @accept_mistake_option
 @force_option
 @release_options
-@needless_yes_option
+@ignored_yes_option
 def run(
     files: tuple[str, ...],
     id: str | None,

@@ -125,7 +125,7 @@ def _show_deployments_and_problems(app: AppDetails) -> None:
 
 def _show_instances(app: AppDetails) -> None:
     """Print the table of the app's instances, without those that `_show_replaced_tasks` lists."""
-    replaced = {task.id for task in app.replaced}
+    replaced = {task.id for task in app.replaced_tasks}
     instances = [instance for instance in app.state.instances if instance.task not in replaced]
     if not instances:
         return
@@ -143,10 +143,10 @@ def _show_instances(app: AppDetails) -> None:
 
 def _show_replaced_tasks(app: AppDetails) -> None:
     """Print the tasks that Marathon has replaced because their host is unreachable. They may still be running there."""
-    if not app.replaced:
+    if not app.replaced_tasks:
         return
     echo()
     echo("Replaced, but possibly still running:", colour="yellow")
-    for task in app.replaced:
+    for task in app.replaced_tasks:
         fate = "it will be killed if its host returns" if task.given_up else "it may stay if its host returns"
         echo(f"  {task.id} on {task.host}, lost{format_ago(task.unreachable_since)}; {fate}", escape=True)

@@ -57,7 +57,7 @@ from mesosctl.operations.backup.partial import describe_gaps
 from mesosctl.operations.backup.saving import BackupWritten
 from mesosctl.operations.backup.volumes import BackupPlan, BackUpWithVolumes, SavedData, is_selected
 from mesosctl.operations.recovery.apps.operation import RestoreApps
-from mesosctl.operations.recovery.outgrowing import Arrival, OldLogins
+from mesosctl.operations.recovery.outgrowing import AdaptedBackup, OldLogins
 from mesosctl.operations.recovery.restore import Restore, Restored, RestorePlan, RestoreRefusal
 from mesosctl.shared.disk_space import TOO_FULL_FOR_TRASH
 from mesosctl.support.text import list_some, plural, printable
@@ -336,12 +336,12 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
             echo("This will continue a restore that was interrupted.")
 
         # If an interrupted restore has already done everything except filling the volumes, list only the volumes.
-        if plan.only_fills:
+        if plan.only_volumes_remain:
             lines = [*_describe_volume_fates(plan.filled, plan, replaced)]
         else:
             # `plan.migration` is set if the backup comes from mesosctl's own implementation of Mesos, and this cluster
             # runs another, such as Apache's. `plan.migration.data` is then the backup's data, adapted to this cluster.
-            data = plan.arrival.data if plan.arrival else self.data
+            data = plan.migration.data if plan.migration else self.data
             lines = [
                 *_describe_cluster_data(data),
                 *_describe_volume_fates(archive.volumes, plan, replaced),
@@ -364,7 +364,7 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
         if plan:
             # The plan predicts which volumes will be empty or filled, and the outcome tells which really are. Prefer
             # the outcome.
-            latest, arrival = outcome or plan, plan.arrival
+            latest, migration = outcome or plan, plan.migration
             fields |= {
                 **build_losses_document(plan.losses),
                 **build_endangered_document(plan.cost.endangered),
@@ -373,11 +373,11 @@ class RestoreView(ClusterView[RestorePlan, Restored]):
                 "empty_volumes": list(latest.empty_volumes),
                 "filled_volumes": list(map(saved_volume_document, latest.filled)),
                 "ending_runs": [{"job": job, "run": run} for job, run in plan.ending_runs],
-                "lost_features": list(map(asdict, arrival.lost_features)) if arrival else [],
-                "gained_rights": list(map(asdict, arrival.gained_rights)) if arrival else [],
-                "risks": list(map(asdict, arrival.risks)) if arrival else [],
-                "suspended": list(arrival.suspended) if arrival else [],
-                "disabled_schedules": list(arrival.unscheduled) if arrival else [],
+                "lost_features": list(map(asdict, migration.lost_features)) if migration else [],
+                "gained_rights": list(map(asdict, migration.gained_rights)) if migration else [],
+                "risks": list(map(asdict, migration.risks)) if migration else [],
+                "suspended": list(migration.suspended) if migration else [],
+                "disabled_schedules": list(migration.unscheduled) if migration else [],
             }
 
         return fields
@@ -439,17 +439,17 @@ def _describe_volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, re
     yield from map(format_endangered_entry, plan.cost.endangered)
 
 
-def _describe_arrival(arrival: Arrival) -> Iterator[str]:
+def _describe_migration(migration: AdaptedBackup) -> Iterator[str]:
     """Yield the lines about restoring into another kind of Mesos, such as Apache's.
 
     Lost features and gained rights are not listed here. The user has to accept those with `--accept`, and the operation
     itself prints everything that the user has accepted.
     """
-    if arrival.suspended:
-        yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
-    if arrival.unscheduled:
-        yield f"the schedules of {', '.join(arrival.unscheduled)} will be disabled until you apply these jobs again"
-    for risk in arrival.risks:
+    if migration.suspended:
+        yield f"{', '.join(migration.suspended)}: will be scaled to 0 until you apply a corrected definition"
+    if migration.unscheduled:
+        yield f"the schedules of {', '.join(migration.unscheduled)} will be disabled until you apply these jobs again"
+    for risk in migration.risks:
         yield click.style(str(risk), fg="yellow")
     yield "the old cluster will not be contacted: whatever still runs there will run twice"
 
@@ -464,9 +464,9 @@ def _describe_restore_plan(data: Data, plan: RestorePlan) -> Iterator[str]:
         yield click.style(f"replaces {list_some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
 
     running = plural(trees.count_running_tasks(data).total(), "running task")
-    if plan.arrival:
+    if plan.migration:
         yield f"{running} will be started here"
-        yield from _describe_arrival(plan.arrival)
+        yield from _describe_migration(plan.migration)
     else:
         yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
 

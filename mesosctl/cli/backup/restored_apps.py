@@ -120,9 +120,9 @@ class RestoreAppsView(ClusterView[RestoreAppsPlan, Outcome]):
             "newer_volumes": list(map(build_volume_document, plan.newer)),
             **build_endangered_document(plan.endangered),
             "findings": build_findings_document(plan.verdict),
-            "lost_features": list(map(asdict, plan.arrival.lost_features)) if plan.arrival else [],
-            "gained_rights": list(map(asdict, plan.arrival.gained_rights)) if plan.arrival else [],
-            "risks": list(map(asdict, plan.arrival.risks)) if plan.arrival else [],
+            "lost_features": list(map(asdict, plan.migration.lost_features)) if plan.migration else [],
+            "gained_rights": list(map(asdict, plan.migration.gained_rights)) if plan.migration else [],
+            "risks": list(map(asdict, plan.migration.risks)) if plan.migration else [],
         }
 
 
@@ -143,9 +143,9 @@ def _describe_plan(plan: RestoreAppsPlan) -> Iterator[str]:
 
     if plan.jobs:
         yield f"jobs are not restored ({list_some(plan.jobs, 'in all')}); if one is missing, use mesosctl job apply"
-    if plan.arrival:
+    if plan.migration:
         # The backup comes from another kind of Mesos, so its apps may behave differently here.
-        for risk in plan.arrival.risks:
+        for risk in plan.migration.risks:
             yield click.style(str(risk), fg="yellow")
     for secret in plan.secrets:
         if secret.state is not SecretState.SAME:
@@ -172,9 +172,9 @@ def _advise_on_newer_volume(volume: StoredVolume, plan: RestoreAppsPlan) -> str:
     """Return advice on how to retrieve the data of a volume that may be newer than the backup."""
     if any(endangered.entry == volume for endangered in plan.endangered):
         return "export it before you continue"
-    # `volume restore` works only for a volume in the trash, and cannot move data to another disk. `is_within_reach`
+    # `volume restore` works only for a volume in the trash, and cannot move data to another disk. `stays_restorable`
     # tells whether the app will have a volume on the same disk.
-    if volume.entry and plan.is_within_reach(volume):
+    if volume.entry and plan.stays_restorable(volume):
         return f"to get them: mesosctl volume restore {volume.entry}"
     name = volume.entry or f"'{printable(volume.id)}'"
     return f"to get them: `mesosctl volume export {name} FILE`, then `mesosctl volume import`"

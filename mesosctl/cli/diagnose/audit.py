@@ -23,7 +23,7 @@ from mesosctl.cli.screen import echo, render
 from mesosctl.cli.session import Session
 from mesosctl.engine.audit import merge_runs, read_host_logs, read_runs, select_run, short_id, sort_by_time
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
-from mesosctl.inspection.requests import collect
+from mesosctl.inspection.requests import collect_requests
 from mesosctl.inventory.load import load_inventory
 from mesosctl.inventory.resolve import resolve_cluster
 from mesosctl.model.report import Report
@@ -139,7 +139,7 @@ def _fetch_requests(
     """
     try:
         with Session(inventory, options, uses_proxy=False).run("audit") as host_query:
-            requests = collect(host_query, count=count, login=login)
+            requests = collect_requests(host_query, count=count, login=login)
     except MesosctlError as error:
         if required:
             raise

@@ -28,7 +28,7 @@ from mesosctl.cli.screen import Fields, echo, render, wrap_text
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.agent_probes import ProbeVerdict
-from mesosctl.inspection.client_ways import ClientWays
+from mesosctl.inspection.client_ways import ClientProbeResults
 from mesosctl.inspection.doctor import describe_effects
 from mesosctl.inspection.doctor_run import Examination, examine
 from mesosctl.inspection.probe_clients import NameResult
@@ -74,7 +74,7 @@ def _document(cluster: Cluster, result: Examination) -> Fields:
         "healthy": result.healthy,
         "causes": [as_cause(cause) for cause in result.causes],
         "effects": describe_effects(result.status),
-        "apps": diagnoses.format_for_json(result.status.troubled),
+        "apps": diagnoses.format_for_json(result.status.troubled_apps),
         "probes": [asdict(probe) for probe in result.probes],
         "clients": asdict(result.ways),
         "old_proxy_tasks": [asdict(task) for task in result.old_proxy_tasks],
@@ -118,10 +118,10 @@ def _summarize(cluster: Cluster, result: Examination) -> Iterator[str]:
         skipped_hosts = (probe.host for probe in skipped if probe.message == reason)
         yield f"Not probed: {host_list(skipped_hosts, _HOST_LIST_WIDTH)}: {reason}"
 
-    yield f"doctor {cluster.name}: {format_verdict(result)}"
+    yield f"doctor {cluster.name}: {format_conclusion(result)}"
 
 
-def format_verdict(result: Examination) -> str:
+def format_conclusion(result: Examination) -> str:
     """Return the conclusion for the last line of the output.
 
     The cluster counts as healthy even if an app fails through its own fault. In that case the conclusion mentions the
@@ -129,7 +129,7 @@ def format_verdict(result: Examination) -> str:
     """
     if not result.healthy:
         return f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
-    if apps := result.status.troubled:
+    if apps := result.status.troubled_apps:
         trouble = click.style(f"{plural(len(apps), 'app')} in trouble", fg="yellow", bold=True)
         return f"{trouble}, but no fault in the cluster; see mesosctl app show {apps[0].id}"
     healthy = click.style("healthy", fg="green", bold=True)
@@ -156,7 +156,7 @@ def _old_proxy_lines(tasks: Sequence[OutdatedTask]) -> Iterator[str]:
     yield f"  → restart the apps that use the proxy, as in: mesosctl app restart {tasks[0].app}"
 
 
-def _describe_client_probes(probes: ClientWays) -> Iterator[str]:
+def _describe_client_probes(probes: ClientProbeResults) -> Iterator[str]:
     """Yield up to two lines about successful probes: one for URLs, and one for DNS names and VIPs.
 
     `probes` has the results of trying to reach apps as a client would.

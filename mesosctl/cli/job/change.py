@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import click
 
-from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
@@ -31,7 +31,7 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 @accept_mistake_option
 @dry_run_option
 @connection_options
-@needless_yes_option
+@ignored_yes_option
 def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Create or update jobs from JSON or YAML files, or folders of them; - is standard input.
 

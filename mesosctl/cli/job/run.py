@@ -12,7 +12,7 @@ from functools import partial
 
 import click
 
-from mesosctl.cli.common import dry_run_option, needless_yes_option, treat_termination_as_interrupt
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
@@ -38,7 +38,7 @@ _CPUS, _MEM = 0.1, 128.0
 @click.option("-q", "--quiet", is_flag=True, help="Print only the job's output, and errors.")
 @dry_run_option
 @connection_options
-@needless_yes_option
+@ignored_yes_option
 def run(
     id: str | None,
     cmd: str | None,

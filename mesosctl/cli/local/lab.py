@@ -156,7 +156,9 @@ def _show_new_lab(inventory: Path | None, new_lab: labs.Lab) -> None:
 @output_option
 def list_(output: str) -> None:
     """List the labs and their hosts."""
-    render(labs.labs(), output, text=_show_labs, document=lambda existing: list(map(_build_lab_document, existing)))
+    render(
+        labs.list_labs(), output, text=_show_labs, document=lambda existing: list(map(_build_lab_document, existing))
+    )
 
 
 def _show_labs(existing: Sequence[labs.Lab]) -> None:
@@ -297,7 +299,7 @@ def down(name: str, dry_run: bool) -> ExitCode:
 
 
 def _lab_exists(name: str) -> bool:
-    return any(existing_lab.name == name for existing_lab in labs.labs())
+    return any(existing_lab.name == name for existing_lab in labs.list_labs())
 
 
 def _format_host_names(lab_name: str, hosts: Sequence[str]) -> str:

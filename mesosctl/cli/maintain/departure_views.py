@@ -23,7 +23,7 @@ from mesosctl.cli.output.volume_moves import format_kept_volumes, format_volume_
 from mesosctl.cli.screen import Fields, echo
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
-from mesosctl.operations.access.agent_logins import Revoked, find_revoked_secrets
+from mesosctl.operations.access.agent_logins import RevokedSecrets, find_revoked_secrets
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.hosts.remove import Departure, Update
 from mesosctl.operations.hosts.replace import Succession
@@ -206,7 +206,7 @@ def _show_workloads(plan: Departure) -> None:
         echo(line)
 
 
-def _show_revocation(name: str, revoked: Revoked | None) -> None:
+def _show_revocation(name: str, revoked: RevokedSecrets | None) -> None:
     """Print which credentials of the leaving host will be revoked, and whether shared secrets need rotating."""
     if not revoked:
         return
@@ -241,7 +241,7 @@ def _suggest_next_command(name: str, needs_rotation: bool) -> str:
     )
 
 
-def _describe_revoked(revoked: Revoked) -> str:
+def _describe_revoked(revoked: RevokedSecrets) -> str:
     """Return a phrase such as "the credential NAME and its certificate", or "" if nothing is revoked."""
     parts = []
     if revoked.credential:

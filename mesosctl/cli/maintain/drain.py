@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import click
 
 from mesosctl.cli.cluster_view import ClusterView
-from mesosctl.cli.common import RunOptions, dry_run_option, needless_yes_option, yes_option
+from mesosctl.cli.common import RunOptions, dry_run_option, ignored_yes_option, yes_option
 from mesosctl.cli.connection import connection_options, open_host_session
 from mesosctl.cli.envelope import with_output_document
 from mesosctl.cli.maintain.draining import build_moves_document, host_options, show_moves, timeout_option
@@ -77,7 +77,7 @@ class DrainView(ClusterView[DrainPlan, Outcome]):
 @dry_run_option
 @host_options
 @connection_options
-@needless_yes_option
+@ignored_yes_option
 def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
     session = open_host_session(connection, options, needs_ssh=False)

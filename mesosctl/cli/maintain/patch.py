@@ -107,7 +107,7 @@ def _build_turn_document(turn: Turn) -> Fields:
         "host": turn.host.name,
         "updates": turn.needs.updates,
         "reboot": turn.needs.reboot,
-        "down": turn.down,
+        "down": turn.apps_losing_pinned_instances,
         "job_runs": build_runs_document(turn.moves),
     }
 

@@ -16,9 +16,9 @@ from mesosctl.cli.common import (
     RunOptions,
     change_options,
     dry_run_option,
+    ignored_yes_option,
     inventory_only_option,
     inventory_option,
-    needless_yes_option,
     run_options,
     yes_option,
 )
@@ -37,7 +37,7 @@ from mesosctl.operations.setup.start_cluster import StartCluster
 @inventory_option
 @dry_run_option
 @run_options
-@needless_yes_option
+@ignored_yes_option
 def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Start the services of the cluster.
 

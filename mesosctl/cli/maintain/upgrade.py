@@ -28,8 +28,8 @@ from mesosctl.operations.upgrade.canary import Upgraded
 from mesosctl.operations.upgrade.forward import Finalize, FinalizePlan, Upgrade, UpgradePlan
 from mesosctl.support.text import host_list, versions_text
 
-ROLL_BACK = "mesosctl rollback"
-FINALIZE = "mesosctl upgrade --finalize"
+ROLLBACK_COMMAND = "mesosctl rollback"
+FINALIZE_COMMAND = "mesosctl upgrade --finalize"
 
 
 @click.command(short_help="Upgrade Mesos, ZooKeeper and Marathon, starting with a canary.")
@@ -91,9 +91,9 @@ class UpgradeView(ReportView[UpgradePlan, Upgraded]):
         if outcome.canary_failure:
             echo(f"\n{versions.describe_canary_failure(outcome.canary_failure, 'upgrade')}", wrap=True)
         elif code is ExitCode.OK:
-            echo(f"\nNext: {FINALIZE}, or {ROLL_BACK}", wrap=True)
+            echo(f"\nNext: {FINALIZE_COMMAND}, or {ROLLBACK_COMMAND}", wrap=True)
         else:
-            echo(f"\nNext: run this again, or roll back: {ROLL_BACK}", wrap=True)
+            echo(f"\nNext: run this again, or roll back: {ROLLBACK_COMMAND}", wrap=True)
 
     def exit_code(self, plan: UpgradePlan, outcome: Upgraded | None) -> ExitCode:
         if self.has_summary(plan, outcome):
@@ -139,7 +139,10 @@ class RollbackView(ReportView[RollbackPlan, Outcome]):
     def show_advice(self, plan: RollbackPlan, outcome: Outcome | None, code: ExitCode) -> None:
         if plan.hosts and code in (ExitCode.OK, ExitCode.FAILED):
             echo("\nGo back to the previous inventory and mesosctl too, or `bootstrap` will upgrade again.", wrap=True)
-            echo(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}", wrap=True)
+            echo(
+                f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLLBACK_COMMAND}'}",
+                wrap=True,
+            )
 
 
 class FinalizeView(ReportView[FinalizePlan, Outcome]):

@@ -102,7 +102,7 @@ class AppLines:
             # In a crash loop, the number of instances keeps changing, and a line for each change would be noise.
             if not (failure and app.crash_loop):
                 self._print_if_changed(id, f"{id}: {app.summary}")
-            if wait_reason := _describe_delay(snapshot, app):
+            if wait_reason := _describe_wait(snapshot, app):
                 # Ignore the numbers in the message, such as seconds, when checking whether it has changed.
                 self._print_if_changed(f"{id} waits", f"{id}: {wait_reason}", key=re.sub(r"\d+", "", wait_reason))
             if failure:
@@ -124,7 +124,7 @@ class AppLines:
                 echo(line, escape=True)
 
 
-def _describe_delay(snapshot: Snapshot, app: AppState) -> str:
+def _describe_wait(snapshot: Snapshot, app: AppState) -> str:
     """Return what the app is waiting for, or "". Crashes and very short waits are not reported here.
 
     `app.progress` is Marathon's description of what the app's deployment is waiting for.
@@ -177,7 +177,7 @@ class AppBoard:
                 table.add_row(id, "", Text("·", style="bright_black"))
                 continue
             table.add_row(id, _draw_bar(app), app.summary)
-            if wait_reason := _describe_delay(snapshot, app):
+            if wait_reason := _describe_wait(snapshot, app):
                 notes.append((f"{id}: {wait_reason}", "yellow"))
             if crashes := snapshot.describe_crashes(app):
                 notes.append((f"{id}: {crashes}", "red"))

@@ -161,10 +161,10 @@ class AppsView(MarathonView[AnyPlan, AppEvent, AppsOutcome]):
 
         A quiet command prints only the warnings, and only if something is wrong with the app.
         """
-        # `doubts` are reasons why the app may not work. `warns_of_loss` is true if one of Marathon's warnings says that
-        # work has been lost, or that data will be lost.
+        # `doubts` are reasons why the app may not work. `has_loss_warning` is true if one of Marathon's warnings says
+        # that work has been lost, or that data will be lost.
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *format_access_warnings(report.access)]
-        is_fine = report.works and not report.access.warns_of_loss
+        is_fine = report.works and not report.access.has_loss_warning
 
         if self.quiet:
             if not is_fine:

@@ -16,7 +16,7 @@ from typing import TextIO
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.screen import screen
-from mesosctl.model.report import ReportListener, Silent
+from mesosctl.model.report import ReportListener, SilentListener
 from mesosctl.tasks import Stage
 
 
@@ -40,7 +40,7 @@ def watch(
         with draw_live(board, stream):
             yield board
     elif uses_stderr:
-        yield Silent()
+        yield SilentListener()
     elif options.verbose:
         yield VerboseLog()
     else:

@@ -9,7 +9,7 @@ import click
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.problems import Severity
-from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED
+from mesosctl.shared.marathon_model.answers.diagnosis import PROBLEM_STATUSES
 from mesosctl.support.text import host_list
 
 MAX_LISTED_APPS = 20
@@ -19,11 +19,11 @@ MAX_LISTED_APPS = 20
 def format_troubled_apps(status: ClusterStatus) -> Iterator[str]:
     """Yield a line that counts the apps and pods in trouble, and then a line for each, the failing ones first.
 
-    `TROUBLED` lists the statuses that mean trouble, in that order: failing, waiting, unhealthy and unserved.
+    `PROBLEM_STATUSES` lists the statuses that mean trouble, in that order: failing, waiting, unhealthy and unserved.
     """
-    apps = sorted(status.troubled, key=lambda app: (TROUBLED.index(app.status), app.id))
+    apps = sorted(status.troubled_apps, key=lambda app: (PROBLEM_STATUSES.index(app.status), app.id))
     if apps:
-        counts = {status_word: sum(app.status == status_word for app in apps) for status_word in TROUBLED}
+        counts = {status_word: sum(app.status == status_word for app in apps) for status_word in PROBLEM_STATUSES}
         yield f"Apps: {', '.join(f'{count} {status_word}' for status_word, count in counts.items() if count)}"
 
     for app in apps[:MAX_LISTED_APPS]:

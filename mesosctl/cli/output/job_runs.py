@@ -22,7 +22,7 @@ from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, Ru
 from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
 from mesosctl.support.text import format_duration, printable
 
-_STATES: Mapping[str, str] = {
+_STATE_WORDS: Mapping[str, str] = {
     RunState.INITIAL: "waiting",
     RunState.STARTING: "starting",
     RunState.ACTIVE: "running",
@@ -149,7 +149,7 @@ def _build_run_row(run: ListedRun) -> tuple[str, ...]:
 
 
 def _describe_result(run: ListedRun) -> str:
-    state = _STATES.get(run.status, run.status.lower())
+    state = _STATE_WORDS.get(run.status, run.status.lower())
     if run.exit_code:
         return f"{state} (exit code {run.exit_code})"
     # A run is "missed" if it did not start at its scheduled time. One entry can stand for several missed runs.

@@ -19,9 +19,9 @@ from mesosctl.cli.view import MarathonView
 from mesosctl.operations.apps.jobs import JobApplied, JobChange, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.support.text import plural
 
-_PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
+_PLANNED_WORDS = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
 """The words for each kind of change in a dry run."""
-_DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
+_DONE_WORDS = {"create": "created", "update": "updated", "none": "is unchanged"}
 """The words for each kind of change after it has been made."""
 
 
@@ -42,10 +42,10 @@ class ApplyJobsView(MarathonView[JobsPlan, JobApplied, Sequence[JobChange]]):
         for change in plan.changes:
             show_diff(change.diff)
             if dry_run:
-                echo(f"{change.id} {_PLANNED[change.kind]}", escape=True)
+                echo(f"{change.id} {_PLANNED_WORDS[change.kind]}", escape=True)
 
     def show_event(self, event: JobApplied) -> None:
-        line = f"{event.change.id} {_DONE[event.change.kind]}"
+        line = f"{event.change.id} {_DONE_WORDS[event.change.kind]}"
         echo(f"{line}; next run: {format_local_time(event.next_run_at)}" if event.next_run_at else line, escape=True)
 
     def document(self, plan: JobsPlan | None, outcome: Sequence[JobChange] | None) -> Fields:

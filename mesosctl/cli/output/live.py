@@ -123,7 +123,7 @@ def draw_live(board: Board, stream: TextIO) -> Iterator[None]:
         yield
         show()
 
-    with active_table, keyboard.pausing(hide_temporarily):
+    with active_table, keyboard.pause_during_prompts(hide_temporarily):
         show()
         yield
 

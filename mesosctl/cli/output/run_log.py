@@ -59,11 +59,11 @@ class StageLog:
         self._has_heading = False
         self._changes: dict[Result, set[str]] = {}
         """The changes of the current stage, each with the hosts that have made it."""
-        self._steps: dict[str, str] = {}
+        self._step_by_host: dict[str, str] = {}
         """The current step of each busy host, by host name."""
         self._timers: dict[str, threading.Timer] = {}
         """For each step that is in progress on some host, the timer that will report the step as slow."""
-        self._printing = threading.Lock()
+        self._print_lock = threading.Lock()
 
     def stage_started(self, stage: str, hosts: list[str]) -> None:
         # The same stage may be started several times. For example, ZooKeeper servers go through their stage one at a
@@ -76,7 +76,7 @@ class StageLog:
 
     def resource_started(self, host: str, stage: str, resource: str) -> None:
         self._end_step(host)
-        self._steps[host] = resource
+        self._step_by_host[host] = resource
         if resource not in self._timers:
             timer = threading.Timer(SLOW_STEP_SECONDS, self._report_slow, args=[resource])
             self._timers[resource] = timer
@@ -97,7 +97,7 @@ class StageLog:
 
     def close(self) -> None:
         """Finish the current stage: cancel its timers, and print its changes."""
-        for host in list(self._steps):
+        for host in list(self._step_by_host):
             self._end_step(host)
         changes, self._changes = self._changes, {}
         for line in _format_changes(changes, self._format_hosts):
@@ -107,13 +107,13 @@ class StageLog:
         """Record that a host has finished its step. Cancel the step's timer unless another host is still working on
         it.
         """
-        step = self._steps.pop(host, None)
-        if step and step not in self._steps.values():
+        step = self._step_by_host.pop(host, None)
+        if step and step not in self._step_by_host.values():
             self._timers.pop(step).cancel()
 
     def _report_slow(self, step: str) -> None:
         """Print which hosts are still in a step. This runs in the timer's thread."""
-        if hosts := {host for host, current in self._steps.copy().items() if current == step}:
+        if hosts := {host for host, current in self._step_by_host.copy().items() if current == step}:
             self._print(f"in progress {self._format_hosts(hosts)}: {step} …")
 
     def _format_hosts(self, hosts: set[str]) -> str:
@@ -121,7 +121,7 @@ class StageLog:
 
     def _print(self, line: str) -> None:
         """Print a line. Before the first line of a stage, print the stage's heading."""
-        with self._printing:
+        with self._print_lock:
             if not self._has_heading:
                 self._has_heading = True
                 log_line(format_stage_heading(self._stage, self._titles))

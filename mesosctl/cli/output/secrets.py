@@ -39,7 +39,7 @@ class _SecretView(MarathonView[P, Never, R]):
         self._connection = connection
         self._name = name
 
-    def _show_outdated(self, secret: SecretStatus) -> None:
+    def _show_restart_commands(self, secret: SecretStatus) -> None:
         """Print a restart command for each app in `secret.outdated`. Their tasks still run with an older value."""
         if secret.outdated:
             echo("Running tasks will keep the old value until you restart them:")
@@ -59,7 +59,7 @@ class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
 
     def show_outcome(self, plan: SetSecretPlan, outcome: StoredSecret) -> None:
         echo(_SET_MESSAGES[outcome.change].format(self._name), escape=True)
-        self._show_outdated(outcome.secret)
+        self._show_restart_commands(outcome.secret)
 
     def document(self, plan: SetSecretPlan | None, outcome: StoredSecret | None) -> Fields:
         if outcome:
@@ -88,7 +88,7 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
 
     def show_outcome(self, plan: SecretRollbackPlan, outcome: SecretStatus) -> None:
         echo(f"Rolled back the secret {self._name} to its previous value.", escape=True)
-        self._show_outdated(outcome)
+        self._show_restart_commands(outcome)
 
     def document(self, plan: SecretRollbackPlan | None, outcome: SecretStatus | None) -> Fields:
         if not plan:
@@ -101,7 +101,7 @@ class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
 
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
-            consumers = ", ".join(map(plan.secret.describe_user, plan.secret.used_by))
+            consumers = ", ".join(map(plan.secret.describe_consumer, plan.secret.used_by))
             echo(f"No new tasks of {consumers} will start until the secret is set again.", escape=True)
         if dry_run:
             echo(f"{self._name} would be removed", escape=True)
@@ -139,7 +139,9 @@ def build_secret_document(secret: SecretStatus) -> dict[str, object]:
 def _build_row(secret: SecretStatus) -> tuple[str, ...]:
     # `used_by` has the ids of the apps and jobs that use the secret. `describe_consumer` formats such an id for
     # display.
-    consumers = (f"{id} (old value)" if id in secret.outdated else secret.describe_user(id) for id in secret.used_by)
+    consumers = (
+        f"{id} (old value)" if id in secret.outdated else secret.describe_consumer(id) for id in secret.used_by
+    )
     changed = _format_to_minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
     return secret.name, changed, secret.changed_by or "-", ", ".join(consumers)
 

@@ -18,7 +18,7 @@ from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import format_expiry_notices, format_troubled_apps
 from mesosctl.cli.screen import echo, wrap_text
 from mesosctl.inspection import control_machine, work_causes
-from mesosctl.inspection.pages import ForwardedPage, plan_tunnels
+from mesosctl.inspection.pages import WebUiTunnel, plan_tunnels
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import find
 from mesosctl.model import Cluster
@@ -194,7 +194,7 @@ def _format_out_of_date(status: ClusterStatus) -> Iterator[str]:
         yield f"  → {problem.fix}"
 
 
-def _format_tunnel_commands(cluster: Cluster, pages: Sequence[ForwardedPage]) -> Iterator[str]:
+def _format_tunnel_commands(cluster: Cluster, pages: Sequence[WebUiTunnel]) -> Iterator[str]:
     """Yield `mesosctl ssh` commands that open tunnels to the web UIs.
 
     `pages` are the web UIs that this machine cannot reach directly. `page.via` is the host at the far end of the page's

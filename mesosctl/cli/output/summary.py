@@ -36,7 +36,7 @@ from mesosctl.support.text import format_duration, host_list, plural
 
 _UNLIMITED_HEIGHT = 100_000
 """The height that is assumed if the output is not a terminal."""
-MESSAGE_LINES = 6
+MESSAGE_TAIL_LINES = 6
 """A failure's message is shortened to its first line and this many lines from its end."""
 
 
@@ -58,7 +58,7 @@ def show_text(report: Report) -> None:
     echo("\n".join(format_summary(report, size.columns, height)), wrap=True)
 
 
-def show_remarks(report: Report) -> None:
+def show_failures_and_notes(report: Report) -> None:
     """Print the failed hosts and the notes of a dry run. This follows the list of pending changes, which omits them."""
     width = shutil.get_terminal_size((100, 40)).columns
     failures = ["", _format_headline(report), *_format_failures_briefly(report, width)] if report.failures else []
@@ -191,8 +191,8 @@ def _format_failures(report: Report, width: int) -> list[str]:
     lines = []
     for failure, hosts in groups.items():
         first, *rest = failure.message.splitlines() or [""]
-        if len(rest) > MESSAGE_LINES:
-            rest = ["…", *rest[-MESSAGE_LINES:]]
+        if len(rest) > MESSAGE_TAIL_LINES:
+            rest = ["…", *rest[-MESSAGE_TAIL_LINES:]]
         lines += ["", _colour_red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
         lines += [f"    {line}" for line in rest]
         lines += [f"  → {line}" for line in failure.fix.splitlines()]

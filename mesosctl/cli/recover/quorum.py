@@ -96,7 +96,9 @@ class RebuildView(ClusterView[Rebuild, Outcome]):
             # A new server needs a ZooKeeper id that was never used. The advice about ids is left out if the inventory
             # only lists addresses by role (`masters`, `agents` …), because mesosctl then assigns the ids.
             highest_used_id = learned.next_zookeeper_id(self.cluster) - 1
-            id_advice = "" if self.cluster.origins.has_lists else f", each with a zookeeper_id above {highest_used_id}"
+            id_advice = (
+                "" if self.cluster.origins.has_role_lists else f", each with a zookeeper_id above {highest_used_id}"
+            )
             echo(
                 "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and "
                 "marathon\n"

@@ -27,7 +27,7 @@ from mesosctl.cli.screen import Fields, echo
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.access.secure import Rotated
+from mesosctl.operations.access.secure import SecureOutcome
 from mesosctl.operations.recovery.recover_vault import REPLACED_VAULT_SUFFIX, RecoverSecrets, RecoveryPlan
 from mesosctl.support.text import host_list, plural
 
@@ -54,7 +54,7 @@ def secrets(
     return session.perform(RecoverSecrets(pause=pause), view, yes=yes, dry_run=dry_run, accepted=accepted)
 
 
-class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
+class SecretsRecoveryView(ClusterView[RecoveryPlan, SecureOutcome]):
     """Shows the plan and the result of recovering a cluster's secrets."""
 
     needs_operator = True
@@ -97,7 +97,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
         echo("The certificate authority, all certificates and all passwords will be replaced.", wrap=True)
         echo("Services will restart one at a time, up to three times. Tasks will keep running.", wrap=True)
 
-    def show_outcome(self, plan: RecoveryPlan, outcome: Rotated) -> None:
+    def show_outcome(self, plan: RecoveryPlan, outcome: SecureOutcome) -> None:
         """Print how to log in with the new password, and what to do next.
 
         With --pause, the replacement of the secrets stops halfway. In that case, print how to continue instead.
@@ -112,7 +112,7 @@ class SecretsRecoveryView(ClusterView[RecoveryPlan, Rotated]):
             echo(line, wrap=True)
         echo("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE", wrap=True)
 
-    def document(self, plan: RecoveryPlan | None, outcome: Rotated | None) -> Fields:
+    def document(self, plan: RecoveryPlan | None, outcome: SecureOutcome | None) -> Fields:
         if not plan:
             return {}
         hosts = list(plan.recovered.hosts) if plan.recovered else []

@@ -141,7 +141,7 @@ class BootstrapView(ReportView[BootstrapPlan, Upgraded]):
         # planning's results.
         will_ask = plan.pending and not (dry_run or self.yes)
         if will_ask and plan.report:
-            summary.show_remarks(plan.report)
+            summary.show_failures_and_notes(plan.report)
 
         # `exposure` is the warning that an unsecured cluster lets others run commands as root. The warning is printed
         # last, so that it appears directly above the request for confirmation.

@@ -104,7 +104,7 @@ def create(
     cluster = resolve_cluster(load_and_print_warnings(inventory, require_secrets=False))
     requested_systems = [requirements.parse_system(name, arch or platform.machine()) for name in systems]
 
-    progress = Ticker()
+    progress = DownloadProgress()
     operation = CreateBundle(
         cluster=cluster,
         file=file or cluster.bundle or Path(f"{cluster.name}.bundle.tar"),
@@ -126,7 +126,7 @@ def create(
 class BundleView(View[BundlePlan, BundleCreated]):
     """Shows what `bundle create` will download, and afterwards the size and checksum of the new bundle."""
 
-    ticker: Ticker
+    ticker: DownloadProgress
     """The progress display, which must be erased before anything else is printed."""
     begun: float
     """When the command started, by `time.monotonic`."""
@@ -179,7 +179,7 @@ def verify(file: Path) -> ExitCode:
     return ExitCode.OK
 
 
-class Ticker:
+class DownloadProgress:
     """A progress callback that prints to standard error what is being downloaded.
 
     On a terminal, it keeps rewriting one line. Otherwise it prints one line for each part of the bundle.

@@ -117,11 +117,13 @@ def trust(
             fingerprints.confirm_keys(plan)
 
     plan.apply()
-    render(plan, output, text=partial(_show_added, cluster.state_dir / "known_hosts"), document=_make_trust_document)
+    render(
+        plan, output, text=partial(_show_stored_count, cluster.state_dir / "known_hosts"), document=_make_trust_document
+    )
     return ExitCode.OK if plan.trusts_all else ExitCode.FAILED
 
 
-def _show_added(file: Path, plan: TrustPlan) -> None:
+def _show_stored_count(file: Path, plan: TrustPlan) -> None:
     if plan.added:
         echo(f"stored {len(plan.added)} in {file}")
 

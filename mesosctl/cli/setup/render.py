@@ -72,5 +72,5 @@ def _print_warnings(cluster: Cluster) -> None:
         echo(f"note: {note}", err=True)
     if cluster.secure and not has_secrets(cluster):
         echo("warning: this machine has no certificates and passwords yet; the files contain placeholders", err=True)
-    for warning in proxy_advice.warnings(cluster):
+    for warning in proxy_advice.list_warnings(cluster):
         echo(f"warning: {warning}", err=True)

@@ -190,7 +190,7 @@ def _run_checks(
     if session.cluster.mesos.tls:
         # At its end, the command warns of the expiring certificates that this process has seen. The checks ran in other
         # processes, so read the expiry dates here too.
-        session.look_at_certificates()
+        session.record_expiry_dates()
     return sorted(results, key=lambda result: order.get(result.host, len(order))), omissions
 
 
@@ -211,7 +211,7 @@ def _print_report(
     """Print each host's failed checks (all checks with `verbose`), what was not checked, and the overall result."""
     width = max(len(result.host) for result in results)
     for result in results:
-        _print_finding(result, width, verbose=verbose)
+        _print_result(result, width, verbose=verbose)
     _show_omissions(omissions)
 
     counts = count_by_status(results)
@@ -242,7 +242,7 @@ def _show_omissions(omissions: Sequence[Omission]) -> None:
         echo(f"  {', '.join(chapters)}: {printable(reason)}")
 
 
-def _print_finding(result: VerifyResult, width: int, *, verbose: bool) -> None:
+def _print_result(result: VerifyResult, width: int, *, verbose: bool) -> None:
     """Print the summary line of one host or of the cluster, and then its failed checks. `verbose` prints all checks."""
     counts = count_by_status([result])
     summary = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"

@@ -62,9 +62,9 @@ def api(
     with closing(choose_server(connection, call, to)) as server:
         if dry_run:
             show_would_change(printable(f"send {call.method} {server.url}{call.target}"))
-            return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
+            return ExitCode.CHANGES_PENDING if call.may_change_cluster else ExitCode.OK
 
-        if call.changes:
+        if call.may_change_cluster:
             announce_cluster(connection)
         # There is no timeout, because an event stream may be silent for a long time.
         response = server.open(call.method, call.target, call.body, call.headers, seconds=None)

@@ -4,7 +4,7 @@ A secret is a value, such as a password, that Marathon stores encrypted and pass
 that changes a secret creates an operation, which does the work, and a view, which prints. `perform_on_marathon` then
 runs the operation.
 
-Commands that never ask for confirmation have `needless_yes_option`. It accepts and ignores --yes, so that a script can
+Commands that never ask for confirmation have `ignored_yes_option`. It accepts and ignores --yes, so that a script can
 pass --yes to every command.
 """
 
@@ -16,7 +16,7 @@ import sys
 
 import click
 
-from mesosctl.cli.common import dry_run_option, needless_yes_option, yes_option
+from mesosctl.cli.common import dry_run_option, ignored_yes_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.envelope import conclude, with_output_document
 from mesosctl.cli.output import secrets as views
@@ -46,7 +46,7 @@ def secret() -> None:
 @click.option("--force", is_flag=True, help="Replace a value that Marathon cannot decrypt.")
 @dry_run_option
 @connection_options
-@needless_yes_option
+@ignored_yes_option
 def set_(name: str, raw: bool, force: bool, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Store a secret from standard input, or from a hidden prompt on a terminal.
 
@@ -102,7 +102,7 @@ def list_(connection: ClusterConnection) -> ExitCode:
 @click.argument("name")
 @dry_run_option
 @connection_options
-@needless_yes_option
+@ignored_yes_option
 def rollback(name: str, dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Return a secret to its previous value. The value that it had becomes the previous one."""
     name = validate_secret_name(name)

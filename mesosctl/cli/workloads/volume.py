@@ -35,7 +35,7 @@ from mesosctl.cli.output.tasks_and_volumes import (
     format_used_size,
 )
 from mesosctl.cli.output.transfer import show_transfer_progress
-from mesosctl.cli.screen import Fields, echo, screen, text_aside
+from mesosctl.cli.screen import Fields, echo, screen, text_to_stderr
 from mesosctl.cli.workloads.volume_views import PurgeView, VolumeExportView, VolumeImportView, VolumeRestoreView
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -173,8 +173,8 @@ def export(
     whatever happens. Needs SSH to the volume's host.
     """
     target = TarTarget("standard output", _get_binary_stdout()) if file == "-" else TarTarget(file)
-    # If the tar file goes to standard output, `text_aside` sends all text to standard error.
-    with text_aside() if target.stream else nullcontext():
+    # If the tar file goes to standard output, `text_to_stderr` sends all text to standard error.
+    with text_to_stderr() if target.stream else nullcontext():
         # SIGTERM and SIGHUP must end the command like Ctrl-C, so that a stopped instance is started again.
         treat_termination_as_interrupt()
         session = open_host_session(connection, options, uses_proxy=False)
@@ -193,8 +193,8 @@ def _get_binary_stdout() -> BinaryIO:
 
     Raises UsageError if standard output is a terminal, or if it is needed for the JSON or YAML of --output.
     """
-    # `is_aside` is already true here only if --output has asked for JSON or YAML.
-    if screen.is_aside:
+    # `sends_text_to_stderr` is already true here only if --output has asked for JSON or YAML.
+    if screen.sends_text_to_stderr:
         raise UsageError("standard output cannot carry both the volume and a document", fix="give a file, or omit -o")
     if sys.stdout.isatty():
         raise UsageError("standard output is a terminal", fix="give a file, or use a pipe")

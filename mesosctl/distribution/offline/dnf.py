@@ -61,7 +61,7 @@ class DnfRoot(PackageRoot):
 
         self._rpms = self._root / "rpms"
         self._work = self._root / "work"
-        self._resolved: dict[tuple[str, ...], set[Download]] = {}
+        self._downloads_by_packages: dict[tuple[str, ...], set[Download]] = {}
         # An interrupted run may have trusted other keys, so delete its working files. Only its downloads are kept.
         if self._work.exists():
             shutil.rmtree(self._work)
@@ -115,7 +115,9 @@ class DnfRoot(PackageRoot):
         repository_dir.mkdir()
 
         files: dict[str, Path] = {}
-        for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
+        for name in sorted(
+            {download.file for downloads in self._downloads_by_packages.values() for download in downloads}
+        ):
             if name not in downloaded:
                 raise MesosctlError("dnf did not fetch this package", where=name, fix="run this again")
             check_signature = self._build_rpm_command(
@@ -145,14 +147,14 @@ class DnfRoot(PackageRoot):
     def _resolve_dependencies(self, packages: Sequence[str]) -> set[Download]:
         """Return every rpm that dnf would download to install `packages`. The result is cached."""
         key = tuple(packages)
-        if key not in self._resolved:
+        if key not in self._downloads_by_packages:
             result = self._run(self._build_dnf_command("--assumeno", "install", *packages))
             downloads = parse_transaction_table(result.stdout)
             if not downloads:
                 fix = "check the names, and pass --repo for each repository of the release: BaseOS and AppStream"
                 raise self._make_error(result.stderr, fix)
-            self._resolved[key] = downloads
-        return self._resolved[key]
+            self._downloads_by_packages[key] = downloads
+        return self._downloads_by_packages[key]
 
     def _find_downloaded_rpms(self) -> dict[str, Path]:
         """Return the paths of the downloaded rpms, by the file names that they will have in the bundle."""

@@ -29,7 +29,7 @@ def check(names: tuple[str, ...]) -> None:
     for name in names:
         if "@" in name or not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._:/-]*", name):
             raise UsageError(f"{name!r} is not a valid image for a bundle", fix="add a tag, such as nginx:1.27")
-    if names and (not shutil.which("docker") or _find_docker_error("version")):
+    if names and (not shutil.which("docker") or _run_docker_for_error("version")):
         raise RefusedError(
             "images are fetched by a Docker engine, and none is running on this machine",
             fix="install and start one, or set DOCKER_HOST; without --image and --app the bundle has no images",
@@ -42,8 +42,8 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
     The image is pulled first if the engine does not have it. `architecture` is spelled as in Docker, such as `amd64`.
     Raises MesosctlError.
     """
-    is_missing = bool(_find_docker_error("image", "inspect", name))
-    if is_missing and (error := _find_docker_error("pull", "--platform", f"linux/{architecture}", name)):
+    is_missing = bool(_run_docker_for_error("image", "inspect", name))
+    if is_missing and (error := _run_docker_for_error("pull", "--platform", f"linux/{architecture}", name)):
         raise MesosctlError(f"cannot be pulled: {error}", where=name, fix="check its name, and docker login")
 
     selection, layers = _select_variant(name, architecture)
@@ -93,7 +93,7 @@ def _select_variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]
     )
 
 
-def _find_docker_error(*arguments: str) -> str:
+def _run_docker_for_error(*arguments: str) -> str:
     """Run a docker command, and return the last line of its error output if it fails, or "" if it succeeds."""
     result = subprocess.run(["docker", *arguments], capture_output=True, text=True)
     if not result.returncode:

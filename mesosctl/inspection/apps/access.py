@@ -46,7 +46,7 @@ class AppAccess:
     warnings: tuple[AppWarning, ...] = ()
 
     @property
-    def warns_of_loss(self) -> bool:
+    def has_loss_warning(self) -> bool:
         """Whether a warning says that work was lost or that data will be lost, which can happen even if the app works.
 
         Work was lost if a task was killed before it had shut down. Data will be lost if the image writes to a path that
@@ -76,7 +76,7 @@ class AppAccess:
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
 
     @property
-    def doubts(self) -> tuple[str, ...]:
+    def no_response_warnings(self) -> tuple[str, ...]:
         """A warning if the app does not respond at any of its URLs, or else an empty tuple.
 
         This applies only to an app whose labels request no URL. The deployment of such an app succeeds even if the app
@@ -198,7 +198,7 @@ def _derive_route_urls(
 
     host_names = dict(zip(settings.urls(route), route.hosts, strict=True))
     urls = list(host_names)
-    if cluster and answer.port and settings.allows(answer.port):
+    if cluster and answer.port and settings.allows_service_port(answer.port):
         urls += [f"{answer.mode}://{endpoint(host.address, answer.port)}" for host in cluster.with_role(Role.INGRESS)]
 
     for url in urls:

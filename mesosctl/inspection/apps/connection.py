@@ -206,7 +206,7 @@ class ClusterConnection(ClusterApis):
         return self._resolve_login(f"{self._user}:env:{PASSWORD_VARIABLE}" if from_variable else self._user, "Marathon")
 
     @functools.cached_property
-    def dev(self) -> LocalCluster | None:
+    def dev_cluster(self) -> LocalCluster | None:
         """The cluster of `mesosctl dev` if this connection points to it, and otherwise None."""
         cluster = self._find_dev() if self._url else None
         url = (self._url or "").rstrip("/").replace("//127.0.0.1:", "//localhost:")
@@ -217,14 +217,14 @@ class ClusterConnection(ClusterApis):
         """The name of the selected cluster, or else Marathon's address."""
         if self.cluster:
             return self.cluster.name
-        return "dev" if self.dev else self.marathon.url
+        return "dev" if self.dev_cluster else self.marathon.url
 
     @property
     def source(self) -> str:
         """Where the selected cluster comes from: the inventory's path, the address of `mesosctl dev`, or else ""."""
         if self.cluster:
             return str(self.cluster.path)
-        return (self._url or "") if self.dev else ""
+        return (self._url or "") if self.dev_cluster else ""
 
     def format_command(self, words: str, group: str = "app") -> str:
         """Return the command line `mesosctl GROUP WORDS` to suggest in a message.
@@ -257,7 +257,7 @@ class ClusterConnection(ClusterApis):
         for app in apps:
             container = app.get("container")
             needs_docker = isinstance(container, dict) and container.get("docker")
-            if needs_docker and self.dev and not self.dev.has_docker:
+            if needs_docker and self.dev_cluster and not self.dev_cluster.has_docker:
                 raise RefusedError(
                     f"{app['id']} needs Docker, which was not available when `mesosctl dev` started",
                     fix="check that `docker ps` works for this user, then start `mesosctl dev` again",

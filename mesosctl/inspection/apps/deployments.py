@@ -75,7 +75,7 @@ def are_locked_only_by_first_start(marathon: MarathonClient, ids: Collection[str
     return not any(state.instances for state in fetch_app_states(marathon, preexisting).values())
 
 
-def refuse_release_of_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
+def refuse_rollback_that_loses_volumes(marathon: MarathonClient, deployment: DeploymentAnswer) -> None:
     """Raise RefusedError if undoing the deployment would destroy an app or a pod that has persistent volumes."""
     for id in deployment.created:
         if specs.has_volumes(specs.fetch_definition(marathon, id)):

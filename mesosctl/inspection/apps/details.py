@@ -11,7 +11,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.inspection.apps.access import AppAccess, fetch_app_access
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.logs import LogExcerpt
-from mesosctl.inspection.apps.lookup import absolute, find, suggesting
+from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod, suggest_ids_if_not_found
 from mesosctl.shared.marathon_model import SINGLE_INSTANCE
 from mesosctl.shared.marathon_model.answers.diagnosis import ReplacedTask
 from mesosctl.support.frozen import frozen
@@ -36,7 +36,7 @@ class AppDetails:
     """Marathon's JSON for the app's entry in the launch queue, if there is such an entry."""
 
     @property
-    def replaced(self) -> tuple[ReplacedTask, ...]:
+    def replaced_tasks(self) -> tuple[ReplacedTask, ...]:
         """The tasks on unreachable agents that Marathon has replaced with new tasks. They may still be running."""
         return self.state.diagnosis.replaced if self.state.diagnosis else ()
 
@@ -66,7 +66,7 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
     connection to the instance's agent.
     """
     marathon = connection.marathon
-    workload = find(connection, name)
+    workload = find_app_or_pod(connection, name)
     # Each item of the launch queue has both the decoded response (`answer`) and the original JSON (`document`).
     queue = [item for item in marathon.queue_verbatim() if item.answer.id == workload.id]
     state = specs.state_of(marathon, workload, [item.answer for item in queue])
@@ -92,14 +92,14 @@ def fetch_details(connection: ClusterConnection, name: str, *, with_output: bool
 
 def list_version_names(connection: ClusterConnection, name: str) -> list[str]:
     """Return the versions of an app or pod that Marathon has kept, the newest first. Raises NotFound."""
-    return specs.versions(connection.marathon, find(connection, name).spec)
+    return specs.versions(connection.marathon, find_app_or_pod(connection, name).spec)
 
 
 def fetch_stored_version(connection: ClusterConnection, name: str, version: str) -> StoredVersion:
     """Return the definition that the app or pod `name` had in this version. Raises NotFound."""
     id = absolute(name)  # with a leading slash
-    # If the block raises NotFound, `suggesting` adds similar ids to the error.
-    with suggesting(connection, id):
+    # If the block raises NotFound, `suggest_ids_if_not_found` adds similar ids to the error.
+    with suggest_ids_if_not_found(connection, id):
         try:
             return StoredVersion(kind="app", definition=connection.marathon.app_at(id, version))
         except NotFound as no_app:

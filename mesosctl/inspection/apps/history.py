@@ -23,7 +23,7 @@ from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import FieldChange, list_differences, mask_secrets
 from mesosctl.inspection.apps.kept_volumes import add_volumes_of_failed_release, has_larger_volumes
-from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.support.frozen import frozen
 
@@ -49,7 +49,7 @@ class SpecVersion:
 
 
 @frozen(kw_only=True)
-class AppPast:
+class AppHistory:
     """The versions and the other events of an app or pod, both with the newest first."""
 
     id: str
@@ -58,7 +58,7 @@ class AppPast:
     """The events that did not create a version, such as crashes."""
 
 
-def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPast:
+def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppHistory:
     """Return the latest `limit` versions and events of the app or pod `name`.
 
     If the app or pod has been destroyed, the result has only the events that Marathon still keeps. Raises NotFound if
@@ -66,7 +66,7 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPa
     """
     id = absolute(name)
     try:
-        history = VersionHistory(connection.marathon, find(connection, id))
+        history = VersionHistory(connection.marathon, find_app_or_pod(connection, id))
         versions = tuple(history.describe_versions(limit))
         events = [event for event in history.events if event.answer.kind not in (*CHANGES, "deployed")]
     except NotFound:
@@ -74,7 +74,7 @@ def fetch_history(connection: ClusterConnection, name: str, limit: int) -> AppPa
         if not events:
             raise
     newest_first = events[::-1]
-    return AppPast(id=id, versions=versions, events=tuple(newest_first[:limit]))
+    return AppHistory(id=id, versions=versions, events=tuple(newest_first[:limit]))
 
 
 class VersionHistory:

@@ -24,7 +24,7 @@ POLL_SECONDS = 0.25
 """The seconds between two polls."""
 OUTAGE_SECONDS = 120.0
 """How long Marathon may be unreachable or without a leader before the command gives up."""
-_QUIET_SECONDS = 3.0
+_SILENT_WAIT_SECONDS = 3.0
 """How long a run may wait for its first task before the reason is reported. A short wait is normal."""
 _PIECE_BYTES = 2**20
 
@@ -70,7 +70,7 @@ class RunOutput:
                 if run.completed_at:
                     return run
                 # `run.message` says why the run is waiting.
-                if run.message and (run.tasks or answered_at - began_at > _QUIET_SECONDS):
+                if run.message and (run.tasks or answered_at - began_at > _SILENT_WAIT_SECONDS):
                     self._tell_once(run.message)
             time.sleep(POLL_SECONDS)
 

@@ -63,13 +63,13 @@ class Judgement:
         definitions: Mapping[str, Spec],
         patience: float,
         *,
-        known_unserved: Collection[str] = (),
+        apps_with_unserved_urls: Collection[str] = (),
         awaited_ports: Callable[[AppState], Sequence[AppPort]] = lambda app: (),
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._definitions = definitions
         self._patience = patience
-        self._known_unserved = known_unserved
+        self._known_unserved = apps_with_unserved_urls
         self._awaited_ports = awaited_ports
         self._observer = _SymptomObserver(definitions, clock)
 
@@ -137,7 +137,7 @@ class _SymptomObserver:
 
         # While any instance is starting or stopping, an unplaced instance is not a symptom. Resources may soon become
         # free, or Marathon may simply be launching the instances in steps.
-        any_in_transition = any(map(_is_moving, snapshot.apps.values()))
+        any_in_transition = any(map(_has_instance_in_transition, snapshot.apps.values()))
         return {
             id: (
                 *self._observe_crashes(snapshot, app),
@@ -172,7 +172,7 @@ class _SymptomObserver:
             return
 
         checks = _list_health_checks(self._definitions.get(app.id, {}))
-        for instance in filter(_is_unproven, app.instances):
+        for instance in filter(_is_new_and_not_healthy, app.instances):
             is_diagnosed = app.status == AppStatus.UNHEALTHY and app.cause
             default_reason = f"no health check has passed on {instance.host}"
             if app.waits_for == WaitsFor.HEALTH_CHECK:
@@ -222,16 +222,16 @@ def _make_crash_symptom(last: TaskFailure, crashes: int) -> Symptom:
     )
 
 
-def _is_unproven(instance: Instance) -> bool:
+def _is_new_and_not_healthy(instance: Instance) -> bool:
     """Return whether this is a running instance of the new version that is not known to be healthy."""
     return instance.state == "TASK_RUNNING" and not instance.outdated and instance.healthy is not True
 
 
-def _is_moving(app: AppState) -> bool:
+def _has_instance_in_transition(app: AppState) -> bool:
     """Return whether an instance of the app is starting, stopping, or waiting to become healthy or ready."""
     changing = ("TASK_STAGING", "TASK_STARTING", "TASK_KILLING")
     return app.warming_up or any(
-        instance.state in changing or (app.checked and _is_unproven(instance)) for instance in app.instances
+        instance.state in changing or (app.checked and _is_new_and_not_healthy(instance)) for instance in app.instances
     )
 
 

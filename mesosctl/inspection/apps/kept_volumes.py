@@ -51,10 +51,10 @@ def add_volumes_of_failed_release(earlier: Spec, failed: Spec, present: Spec) ->
 
 def has_larger_volumes(spec: Spec, earlier: Spec) -> bool:
     """Return whether `spec` has enlarged or added a volume, compared with `earlier`."""
-    return bool(describe_kept(earlier, spec))
+    return bool(describe_kept_volumes(earlier, spec))
 
 
-def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
+def add_kept_volumes_to_file(written: Spec, present: Spec) -> Spec:
     """Return `written`, the definition from a user's file, completed with the volumes that rollbacks have kept.
 
     This lets the user apply the file from before a failed release again. But the file may make a volume even smaller
@@ -81,7 +81,7 @@ def with_volumes_of_rollbacks(written: Spec, present: Spec) -> Spec:
     return written if kept == requested else _with_volumes(written, kept)
 
 
-def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
+def describe_kept_volumes(earlier: Spec, restored: Spec) -> list[str]:
     """Return a message for each volume that is larger in `restored` than in `earlier`, or that is new in it."""
     old, new = _parse_if_persistent(earlier), _parse_if_persistent(restored)
     if old is None or new is None:
@@ -99,11 +99,11 @@ def describe_kept(earlier: Spec, restored: Spec) -> list[str]:
     ]
 
 
-def describe_beyond_file(written: Spec, present: Spec) -> list[str]:
+def describe_volumes_added_to_file(written: Spec, present: Spec) -> list[str]:
     """Return a message for each volume that `add_kept_volumes_to_file` would enlarge or add in `written`."""
     if KEPT_VOLUMES not in specs.labels_of(present):
         return []
-    kept = _parse_if_persistent(with_volumes_of_rollbacks(written, present))
+    kept = _parse_if_persistent(add_kept_volumes_to_file(written, present))
     if kept is None:
         return []
     earlier_sizes = sizes_before(kept.labels)
@@ -119,12 +119,12 @@ def _describe_kept_volume(spec: RunSpec, name: str, size_before: int) -> str:
     return f"{spec.id} keeps its volume {shown_names(spec)[name]} at {defined_sizes(spec)[name]} MB"
 
 
-def describe_kept_now(marathon: MarathonClient, earlier: Spec) -> list[str]:
+def describe_volumes_kept_by_rollback(marathon: MarathonClient, earlier: Spec) -> list[str]:
     """Return a message for each volume that Marathon has kept, now that it has rolled an app back to `earlier`."""
     if not specs.has_volumes(earlier):
         return []
     try:
-        return describe_kept(earlier, specs.fetch_definition(marathon, earlier["id"]))
+        return describe_kept_volumes(earlier, specs.fetch_definition(marathon, earlier["id"]))
     except NotFound:
         return []
 

@@ -47,9 +47,9 @@ class LogStream:
 
     def __init__(self, logs: TaskLogs, id: str, names: Sequence[str], part: str, *, follows: bool) -> None:
         self._logs = logs
-        self._id = id
-        self._names = names
-        self._part = part
+        self._app_id = id
+        self._file_names = names
+        self._task_id_part = part
         self._follows = follows
         self._readers: dict[LogSource, list[FileTail]] = {}
         """The readers of the sources that are being read, one for each file name."""
@@ -57,7 +57,7 @@ class LogStream:
         """The number of failed attempts in a row to read each task's files, by task id."""
 
         sources = self._list_sources()
-        self._seen = {source.task.task for source in sources}
+        self._seen_task_ids = {source.task.task for source in sources}
         self._running = [source for source in sources if not source.ended]
         crashed = [source for source in sources if source.crashed]
         self._initial_sources = [*self._running, *crashed] or sources[:1]
@@ -129,21 +129,21 @@ class LogStream:
         """Start reading the tasks that have appeared since the last poll, and return the ids of all running tasks."""
         sources = self._list_sources()
         for source in sources:
-            if source.task.task not in self._seen:
+            if source.task.task not in self._seen_task_ids:
                 self._open_readers(source)
         return {source.task.task for source in sources if not source.ended}
 
     def _list_sources(self) -> list[LogSource]:
-        return [source for source in self._logs.list_sources(self._id) if self._part in source.task.task]
+        return [source for source in self._logs.list_sources(self._app_id) if self._task_id_part in source.task.task]
 
     def _open_readers(self, source: LogSource) -> list[FileTail]:
-        self._readers[source] = [self._logs.open_file(self._id, source.task, name) for name in self._names]
-        self._seen.add(source.task.task)
+        self._readers[source] = [self._logs.open_file(self._app_id, source.task, name) for name in self._file_names]
+        self._seen_task_ids.add(source.task.task)
         return self._readers[source]
 
     def _make_log_lines(self, source: LogSource, file_number: int, lines: Sequence[str]) -> LogLines:
         """Wrap lines from a file as `LogLines`. The executor's own messages ("chatter") are removed from stderr."""
-        is_default_stderr = self._names == STREAMS and STREAMS[file_number] == "stderr"
+        is_default_stderr = self._file_names == STREAMS and STREAMS[file_number] == "stderr"
         # If the user has asked for a file by name, it is shown unfiltered.
         if is_default_stderr:
             lines = [line for line in lines if not is_chatter(line)]

@@ -88,7 +88,7 @@ class TaskLogs:
 
     def __init__(self, marathon: MarathonClient, agents: Callable[[], Agents], *, direct: bool = False) -> None:
         self._marathon = marathon
-        self._agents = agents
+        self._get_agents = agents
         self._direct = direct
         self._reads_through_marathon = False
         """Whether files are read through Marathon. `list_sources` finds that out."""
@@ -128,7 +128,7 @@ class TaskLogs:
         """Return a reader for the file `name` in the sandbox of a task that `list_sources` has returned."""
 
         def open_on_agent() -> Tail:
-            return Tail(self._agents().connect_to_agent(task), task, name)
+            return Tail(self._get_agents().connect_to_agent(task), task, name)
 
         if self._reads_through_marathon and name in STREAMS:
             return _MarathonTail(self._marathon, id, task, name, open_on_agent)

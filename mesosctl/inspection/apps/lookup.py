@@ -13,19 +13,19 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 
-__all__ = ["absolute", "find", "suggesting"]
+__all__ = ["absolute", "find_app_or_pod", "suggest_ids_if_not_found"]
 _MAX_SUGGESTED = 5
 """The most ids that one suggestion lists."""
 
 
-def find(connection: ClusterConnection, name: str) -> AppOrPod:
+def find_app_or_pod(connection: ClusterConnection, name: str) -> AppOrPod:
     """Return the app or pod `name` as Marathon shows it. Raises NotFound, with a suggestion."""
-    with suggesting(connection, absolute(name)):
+    with suggest_ids_if_not_found(connection, absolute(name)):
         return specs.fetch_app_or_pod(connection.marathon, absolute(name))
 
 
 @contextmanager
-def suggesting(connection: ClusterConnection, id: str) -> Iterator[None]:
+def suggest_ids_if_not_found(connection: ClusterConnection, id: str) -> Iterator[None]:
     """Catch a NotFound about the app or pod `id`, and raise it again with the ids that the user may have meant."""
     try:
         yield

@@ -117,9 +117,9 @@ class Overview:
     """
 
     def __init__(self, master: Master, cluster: DeclaredCluster | None, to_agent: Connect | None = None) -> None:
-        self._to_agent = to_agent
+        self._connect_to_agent = to_agent
         self._master = master
-        self._hosts = cluster.with_role(Role.AGENT) if cluster else None
+        self._inventory_hosts = cluster.with_role(Role.AGENT) if cluster else None
 
         roster = master.roster()
         self._agents = {
@@ -129,7 +129,7 @@ class Overview:
         }
         """Each agent and its state, by agent id."""
 
-        self._names = {id: self._find_inventory_name(agent) for id, (agent, _) in self._agents.items()}
+        self._inventory_names = {id: self._find_inventory_name(agent) for id, (agent, _) in self._agents.items()}
         """The name that each agent's host has in the inventory, or None, by agent id."""
         self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
@@ -153,7 +153,7 @@ class Overview:
                     host=self._get_host_name(id),
                     id=id,
                     state=state,
-                    in_inventory=None if self._hosts is None else self._names[id] is not None,
+                    in_inventory=None if self._inventory_hosts is None else self._inventory_names[id] is not None,
                     tasks=task_counts[id],
                     cpus=_make_node_resource(agent, "cpus", usage.get(id)),
                     mem=_make_node_resource(agent, "mem", usage.get(id)),
@@ -161,16 +161,16 @@ class Overview:
                 )
             )
 
-        known_hosts = set(self._names.values())
+        known_hosts = set(self._inventory_names.values())
         return nodes + [
             AgentOverview(host=host.name, id=None, state="missing", in_inventory=True, tasks=0)
-            for host in self._hosts or ()
+            for host in self._inventory_hosts or ()
             if host.name not in known_hosts
         ]
 
     def list_host_names(self) -> set[str]:
         """Return the names of all agent hosts that the master or the inventory knows."""
-        return {*map(self._get_host_name, self._agents), *(host.name for host in self._hosts or ())}
+        return {*map(self._get_host_name, self._agents), *(host.name for host in self._inventory_hosts or ())}
 
     def list_task_rows(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
         """Return a row for each active task, without its measured usage.
@@ -215,7 +215,7 @@ class Overview:
         asked directly.
         """
         usage = self._master.fetch_usage(ids, containers=containers)
-        if usage or not self._to_agent or self._master.forwards_to_agents():
+        if usage or not self._connect_to_agent or self._master.forwards_to_agents():
             return usage
 
         urls: dict[str, str] = {}
@@ -225,17 +225,17 @@ class Overview:
             agent, _ = self._agents[id]
             if agent.endpoint:
                 urls[agent.id] = self._master.url_of(agent)
-        return statistics.measure_usage(self._to_agent, urls)
+        return statistics.measure_usage(self._connect_to_agent, urls)
 
     def _find_inventory_name(self, agent: Agent) -> str | None:
-        return next((host.name for host in self._hosts or () if is_agent_of_host(agent, host)), None)
+        return next((host.name for host in self._inventory_hosts or () if is_agent_of_host(agent, host)), None)
 
     def _get_host_name(self, id: str) -> str:
         """Return the host name to show for an agent id. The inventory's name is preferred to the agent's own."""
         if id not in self._agents:
             return id
         agent, _ = self._agents[id]
-        return self._names[id] or agent.hostname
+        return self._inventory_names[id] or agent.hostname
 
     def _make_task_row(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
         """Return a task's row, without measured usage. Its app, and perhaps its health, come from `instances`."""

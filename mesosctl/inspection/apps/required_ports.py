@@ -36,12 +36,12 @@ class RequiredPorts:
         """The ports of each app before the release, by app id."""
         self._latest: dict[str, tuple[AppState, Sequence[AppPort]]] = {}
         """The ports that Marathon reported last, with the app's state at that time, by app id."""
-        self._demanded: set[tuple[str, int]] = set()
+        self._required_by_user: set[tuple[str, int]] = set()
         """The ports that the user has required, as pairs of app id and container port."""
 
-    def demand(self, id: str, container_port: int) -> None:
+    def require_port(self, id: str, container_port: int) -> None:
         """Require a port of the app `id`, because the user has said that the app's container listens on it."""
-        self._demanded.add((id, container_port))
+        self._required_by_user.add((id, container_port))
 
     def record_open_ports(self, ids: Collection[str]) -> None:
         """Record which ports of these apps and pods are open. Call this before the release is sent."""
@@ -54,7 +54,7 @@ class RequiredPorts:
 
         wait_until(poll_ports, timeout=_PROBE_SECONDS, interval=0.05)
 
-    def list_awaited(self, app: AppState) -> list[AppPort]:
+    def list_awaited_ports(self, app: AppState) -> list[AppPort]:
         """Return the app's required ports that are closed, or that have not been probed yet.
 
         The list is empty until all instances of the app are running and healthy. Before that, the ports do not matter.
@@ -69,11 +69,11 @@ class RequiredPorts:
 
         before = self._before.get(app.id, ())
         previously_open = [_find_successor(port, before, ports) for port in before if port.state == PortState.OPEN]
-        demanded = [port for port in ports if (app.id, port.container_port) in self._demanded]
+        demanded = [port for port in ports if (app.id, port.container_port) in self._required_by_user]
         required = (port for port in ports if port.has_vip or port in previously_open or port in demanded)
         return [port for port in required if port.state in (PortState.CLOSED, PortState.PENDING)]
 
-    def has_only_unused(self, id: str) -> bool:
+    def has_only_unused_default_port(self, id: str) -> bool:
         """Return whether an app has only the port that Marathon assigns by default, and does not listen on it."""
         _, ports = self._latest.get(id, (None, ()))
         return [(port.name, port.state) for port in ports] == [("default", PortState.CLOSED)]

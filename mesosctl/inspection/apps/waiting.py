@@ -150,7 +150,7 @@ def watch_deployments(
     Raises DeploymentError after `timeout` seconds, or if the apps stay unready after the deployments have finished.
     Raises DeploymentReplaced if another change has replaced the deployments, and MarathonError if a request is refused.
     """
-    poller = _Watch(marathon, ids, deployments, goal.gone)
+    poller = _Poller(marathon, ids, deployments, goal.gone)
     deadline = clock() + timeout
     ready_stopwatch, unready_stopwatch = _Stopwatch(clock), _Stopwatch(clock)
 
@@ -158,7 +158,7 @@ def watch_deployments(
         snapshot = poller.take_snapshot()
         yield snapshot
 
-        has_ended = not snapshot.outage and not poller.going_on
+        has_ended = not snapshot.outage and not poller.is_deploying
         if has_ended:
             poller.check_not_replaced(snapshot)
         is_ready = has_ended and poller.has_reached_state(snapshot) and snapshot.tasks.isdisjoint(goal.without)
@@ -169,18 +169,18 @@ def watch_deployments(
         is_late = clock() >= deadline
 
         # At the deadline, apps that are ready count as steady, even if they have not been ready for long enough.
-        if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
+        if is_ready and _meets_rest_of_goal(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
             return
         if deployments and unready_seconds > UNREADY_GRACE_SECONDS:
             raise DeploymentError(
                 f"{_describe_deployments(deployments)} has ended, but {_describe_shortfall(snapshot, ids, goal)}"
             )
         if is_late:
-            raise _make_timeout_error(snapshot, ids, deployments if poller.going_on else (), timeout, goal)
+            raise _make_timeout_error(snapshot, ids, deployments if poller.is_deploying else (), timeout, goal)
         sleep(POLL_SECONDS)
 
 
-def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
+def _meets_rest_of_goal(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
     """Return whether apps that are ready also have their URLs served and ports open, and are steady if required."""
     apps = snapshot.apps.values()
     if any(goal.list_awaited_urls(app) or goal.awaited_ports(app) for app in apps):
@@ -203,7 +203,7 @@ class _Stopwatch:
         return self._clock() - self._since
 
 
-class _Watch:
+class _Poller:
     """Takes the snapshots of one wait, and notices if another change has replaced the awaited deployments."""
 
     def __init__(
@@ -217,7 +217,7 @@ class _Watch:
         """The version of each app at the first successful poll."""
         begun = min((deployment.version for deployment in deployments), default="")
         self._last = Snapshot(apps={}, begun=begun)
-        self.going_on = True
+        self.is_deploying = True
         """Whether an awaited deployment was still in progress at the last poll."""
 
     def take_snapshot(self) -> Snapshot:
@@ -233,13 +233,13 @@ class _Watch:
             self._versions = {id: app.version for id, app in apps.items()}
 
         if not self._deployments:
-            self.going_on = any(app.deployments for app in apps.values())
+            self.is_deploying = any(app.deployments for app in apps.values())
             self._last = Snapshot(apps)
             return self._last
 
         awaited_ids = {deployment.id for deployment in self._deployments}
         awaited = [deployment for deployment in current if deployment.id in awaited_ids]
-        self.going_on = bool(awaited)
+        self.is_deploying = bool(awaited)
         actions = tuple(f"{step.action} {step.target}" for deployment in awaited for step in deployment.current_actions)
         step = sum(deployment.current_step for deployment in awaited)
         steps = sum(deployment.total_steps for deployment in awaited)

@@ -57,7 +57,7 @@ def check_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
 def _compare_with_latest(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem:
     """Return the result for a cluster that already has an edition."""
     # If the inventory has no `defaults` line, the edition's number was read from the cluster's hosts.
-    owner = "cluster" if cluster.origins.omits_edition else "inventory"
+    owner = "cluster" if cluster.origins.takes_edition_from_hosts else "inventory"
     current_edition = f"the {owner} has edition {cluster.defaults} of the defaults"
     notes = origins.describe_left_out(cluster.origins.left_out)  # why some of the edition's defaults are not applied
     added_keys = _list_added_keys(cluster, facts)

@@ -27,11 +27,11 @@ from mesosctl.tasks.mesos.python import choose_python, find_python_warning, runs
 from mesosctl.tasks.packages import tools
 from mesosctl.tasks.system import java
 
-SYSTEM_MB = 256
+SYSTEM_MEMORY_MB = 256
 """Memory that the system itself needs."""
-DISK_LEAST_MB = 500
+DISK_ERROR_BELOW_MB = 500
 """With less free space than this, packages cannot be installed, and services that store data soon fail."""
-DISK_ENOUGH_MB = 2048
+DISK_WARNING_BELOW_MB = 2048
 """Less free space than this gets a warning."""
 OLDEST_JAVA = 8
 """ZooKeeper 3.6 to 3.9 needs Java 8 or later."""
@@ -206,7 +206,7 @@ def _check_docker(view: HostView) -> Problem:
 
 
 def _check_memory(view: HostView) -> Problem:
-    needed_mb = SYSTEM_MB + sum(
+    needed_mb = SYSTEM_MEMORY_MB + sum(
         component.memory_mb(view.cluster) for component in components.list_components(view.host)
     )
     total_mb = view.facts.memory_mb
@@ -228,13 +228,13 @@ def _check_disk(view: HostView) -> Problem:
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
 
-    too_small = {path: size for path, size in free.items() if size < DISK_ENOUGH_MB}
+    too_small = {path: size for path, size in free.items() if size < DISK_WARNING_BELOW_MB}
     text = ", ".join(f"{size} MB free in {path}" for path, size in (too_small or free).items())
     if not too_small:
         return view.ok("disk", text)
 
-    fix = f"free {DISK_ENOUGH_MB} MB for packages, data and logs"
-    if min(too_small.values()) < DISK_LEAST_MB:
+    fix = f"free {DISK_WARNING_BELOW_MB} MB for packages, data and logs"
+    if min(too_small.values()) < DISK_ERROR_BELOW_MB:
         return view.error("disk", f"{text}: too little to install anything, or to keep data", fix)
     return view.warning("disk", text, fix)
 
@@ -249,7 +249,7 @@ def check_cgroups(view: HostView) -> Problem:
     # Only the bundled agent has the capability ANY_CGROUP_VERSION.
     has_apache_or_clusterd_agent = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
-    is_clusterd = has_apache_or_clusterd_agent and clusterd.runs_on(view.cluster, view.facts)
+    is_clusterd = has_apache_or_clusterd_agent and clusterd.is_used_on(view.cluster, view.facts)
 
     if is_clusterd and cgroup_version in ("v1", "hybrid"):
         return view.warning(

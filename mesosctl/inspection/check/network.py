@@ -21,7 +21,7 @@ from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.network.hosts_file import has_line
-from mesosctl.tasks.ports import Port, list_listening_ports, list_outgoing_connections, port_advice
+from mesosctl.tasks.ports import Port, advise_on_port_conflict, list_listening_ports, list_outgoing_connections
 
 CLOUD_INIT_ADVICE = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
 
@@ -157,7 +157,7 @@ def _check_own_ports(view: HostView) -> Iterator[Problem]:
             yield view.error(
                 "ports",
                 f"{port.number} ({port.what}) is in use by {listener.process}, process {listener.pid}",
-                port_advice(port.program, ".".join(map(str, port.path))),
+                advise_on_port_conflict(port.program, ".".join(map(str, port.path))),
             )
 
     if view.host.has(Role.NAMES) and (conflict := names_service.describe_port_conflict(view.cluster, view.facts)):

@@ -58,6 +58,6 @@ def list_notes(cluster: Cluster) -> Iterator[Problem]:
         for note in (
             *no_proxy.list_limitations(cluster),
             *proxy_advice.mirror_notes(cluster).values(),
-            *proxy_advice.login_notes(cluster),
+            *proxy_advice.list_login_notes(cluster),
         ):
             yield Problem("proxy-notes", (), note, severity=Severity.OK)

@@ -48,7 +48,9 @@ def gather(run: Run) -> dict[str, list[ProxyOverride]]:
     if not run.cluster.proxy.configured:
         return {}
     answers = ask(run, "proxy overrides", lambda host: build_program(run.cluster, host, with_environments=True))
-    return {host.name: read(run.cluster.proxy, answers[host.name]) for host in run.hosts if host.name in answers}
+    return {
+        host.name: parse_overrides(run.cluster.proxy, answers[host.name]) for host in run.hosts if host.name in answers
+    }
 
 
 def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
@@ -74,7 +76,7 @@ def build_program(cluster: Cluster, host: Host, root: str = "", *, with_environm
     return text
 
 
-def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
+def parse_overrides(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
     """Return the settings on a host that differ from the inventory's proxy, at most one for each file.
 
     `answer` has the lines that the shell program printed on the host, by their first word. The settings from

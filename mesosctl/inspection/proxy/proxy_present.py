@@ -18,7 +18,7 @@ from mesosctl.templates.filters import sh
 _SETTING = re.compile(r"""\b(https?|ftp)(?:_proxy|::Proxy)[=:"' ]+(https?://[^\s"']+)""", re.IGNORECASE)
 
 
-def has_other_exceptions(cluster: Cluster, text: str) -> bool:
+def has_different_no_proxy(cluster: Cluster, text: str) -> bool:
     """Return whether `text` gives login shells a no_proxy list that differs from the inventory's list."""
     present = [line for line in text.splitlines() if line.startswith("export no_proxy=")]
     if not present:
@@ -27,7 +27,7 @@ def has_other_exceptions(cluster: Cluster, text: str) -> bool:
 
 
 @functools.lru_cache(maxsize=16)  # most hosts have the same settings
-def read(text: str) -> Proxy:
+def parse_proxy_settings(text: str) -> Proxy:
     """Return the proxy addresses and credentials in `text`. All fields are None if the host has no proxy."""
     urls: dict[str, ProxyUrl] = {}
     username = password = ""

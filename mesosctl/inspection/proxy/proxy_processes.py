@@ -72,7 +72,9 @@ def gather(run: Run, *, with_tasks: bool = False) -> dict[str, AgentProxy]:
     program = build_program(with_tasks=with_tasks)
     answers = ask(run, "proxy of the agents", lambda host: program, hosts=hosts)
     return {
-        host.name: agent_proxy for host in hosts if host.name in answers and (agent_proxy := read(answers[host.name]))
+        host.name: agent_proxy
+        for host in hosts
+        if host.name in answers and (agent_proxy := parse_agent_proxy(answers[host.name]))
     }
 
 
@@ -87,7 +89,7 @@ def build_program(*, with_tasks: bool = False) -> str:
     return agent.read_shell_functions() + render_script("inspection/proxy/proxy_processes.sh", variables)
 
 
-def read(answer: PrintedValues) -> AgentProxy | None:
+def parse_agent_proxy(answer: PrintedValues) -> AgentProxy | None:
     """Parse what the shell program printed on a host. Return None if the host's agent is not running."""
     if not answer.first("running"):
         return None

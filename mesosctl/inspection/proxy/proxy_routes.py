@@ -108,19 +108,19 @@ def gather(run: Run, urls: Sequence[str]) -> dict[str, tuple[frozenset[str], lis
     git_urls = [re.sub("^http://", "git://", address) for address in urls if not address.startswith("https://")]
     git_urls = list(dict.fromkeys(git_urls))
 
-    script = build_program(web_urls, git_urls)
+    script = build_routes_script(web_urls, git_urls)
     answers = ask(run, "proxy test", lambda host: script)
     return {
         host.name: (
             _find_installed(answers[host.name]),
-            list(read(run.cluster, host, answers[host.name], web_urls, git_urls)),
+            list(parse_routes(run.cluster, host, answers[host.name], web_urls, git_urls)),
         )
         for host in run.hosts
         if host.name in answers
     }
 
 
-def build_program(web_urls: Sequence[str], git_urls: Sequence[str]) -> str:
+def build_routes_script(web_urls: Sequence[str], git_urls: Sequence[str]) -> str:
     """Return the shell script that runs all probes on a host, with these http(s):// and git:// URLs."""
     probes = list_probes()
     variables = {"home": "/root", "addresses": " ".join(web_urls), "git_addresses": " ".join(git_urls)}
@@ -193,7 +193,7 @@ def _find_installed(answer: PrintedValues) -> frozenset[str]:
     return frozenset(probe.name for probe in list_probes() if probe.command in reported or probe.name in reported)
 
 
-def read(
+def parse_routes(
     cluster: Cluster, host: Host, answer: PrintedValues, web_urls: Sequence[str], git_urls: Sequence[str]
 ) -> Iterator[Route]:
     """Yield the route of each installed program to each address, from the lines that the script printed on a host."""
@@ -233,7 +233,7 @@ def find_declared_way(cluster: Cluster, host: Host, probe_name: str, address: st
         return Way.DIRECT
     # mesosctl adds some entries to no_proxy by itself, such as the cloud's metadata address. Only some programs must
     # bypass the proxy for those entries. For the other programs, either way is acceptable.
-    if no_proxy.is_built_in(cluster, parts.hostname or ""):
+    if no_proxy.always_bypasses_proxy(cluster, parts.hostname or ""):
         return Way.DIRECT if probe.obeys_built_in_exceptions else None
 
     proxy_for_scheme = {"http": proxy.http, "https": proxy.https}.get(parts.scheme, proxy.http or proxy.https)

@@ -56,7 +56,11 @@ def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSet
         run, "proxy show", lambda host: text + render_script("facts/proxy.sh", proxy_facts.variables(run.cluster, host))
     )
 
-    settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
+    settings = {
+        host.name: parse_tool_settings(run.cluster, host, answers[host.name])
+        for host in run.hosts
+        if host.name in answers
+    }
     for name in settings.keys() & agents.keys():
         settings[name] += _compare_agent_settings(run.cluster, agents[name])
     return settings
@@ -74,7 +78,7 @@ def build_program() -> str:
     return "".join(part.removeprefix("\n") for part in parts)
 
 
-def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
+def parse_tool_settings(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
     """Return a host's settings, each with its declared value. `answer` has the lines that the script printed there."""
     # The proxy settings in mesosctl's own files on the host.
     files = proxy_facts.read(answer)

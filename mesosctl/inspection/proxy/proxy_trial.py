@@ -54,7 +54,7 @@ def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = 
         if any(map(find_refused_login, trials.values())):
             break
         answers = ask(run, "proxy trial", lambda host: program, hosts=batch)
-        trials |= {host.name: read(proxy, answers[host.name]) for host in batch if host.name in answers}
+        trials |= {host.name: parse_trials(proxy, answers[host.name]) for host in batch if host.name in answers}
     return trials
 
 
@@ -79,7 +79,7 @@ def build_program(proxy: Proxy) -> str:
     return text
 
 
-def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
+def parse_trials(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
     """Parse what the shell program printed on a host, and return one result for each proxy address.
 
     A proxy may have got two requests, with different results. The result that is listed first in the enum `TrialResult`

@@ -4,8 +4,8 @@ Each master has a "logins" file that lists the credentials which it accepts. The
 added or removed.
 
 Older versions of mesosctl gave all agents one shared credential, and their masters do not read a logins file
-(`shared_login.knows_logins` is false for them). After an upgrade from such a version, the file is updated once more, to
-stop accepting the shared credential.
+(`shared_login.accepts_per_agent_credentials` is false for them). After an upgrade from such a version, the file is
+updated once more, to stop accepting the shared credential.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ def make_logins_step(cluster: Cluster) -> Step:
     """
 
     def resources(_: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        return logins.resources(cluster, host, facts) if shared_login.knows_logins(facts) else []
+        return logins.resources(cluster, host, facts) if shared_login.accepts_per_agent_credentials(facts) else []
 
     return Step(STAGE, resources)
 
@@ -53,7 +53,7 @@ def find_masters_to_update(context: ClusterReader) -> list[Host]:
         return []
 
     outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
-    return [host for host in outside if shared_login.knows_logins(facts[host.name])]
+    return [host for host in outside if shared_login.accepts_per_agent_credentials(facts[host.name])]
 
 
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
@@ -76,12 +76,12 @@ def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
     if not (logins.agents_have_own_credentials(cluster) and is_accepted):
         return []
 
-    may_still_be_needed = not context.is_whole or shared_login.is_in_use(cluster, facts)
+    may_still_be_needed = not context.selects_all_hosts or shared_login.is_in_use(cluster, facts)
     return [] if may_still_be_needed else [make_logins_step(shared_login.refuse_shared_login(cluster))]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Revoked:
+class RevokedSecrets:
     """The secrets that are revoked when a host leaves a secured cluster."""
 
     credential: str
@@ -94,7 +94,7 @@ class Revoked:
     """
 
 
-def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
+def find_revoked_secrets(cluster: Cluster, host: Host) -> RevokedSecrets | None:
     """Return what is revoked when `host` leaves.
 
     Returns None if the cluster is not secured, or if the host has no certificate.
@@ -105,8 +105,8 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> Revoked | None:
     if not (vault and vault.find_certificate(host.name)):
         return None
     has_own_credential = host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)
-    return Revoked(
+    return RevokedSecrets(
         credential=agent_principal(host.name) if has_own_credential else "",
         certificate=logins.are_used(cluster),
-        needs_rotation=not (has_own_credential and vault.is_confined(host.name)),
+        needs_rotation=not (has_own_credential and vault.was_never_server(host.name)),
     )

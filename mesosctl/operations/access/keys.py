@@ -98,12 +98,12 @@ class PushKeys(Operation[Plan, Outcome]):
 
     def plan(self, context: ClusterReader) -> Plan:
         keys = context.cluster.keys
-        if _replaces_key(context):
+        if _will_replace_operator_key(context):
             keys = replace(keys, operator_public=key_files.PLACEHOLDER_KEYS.operator_public)
         return _plan_key_change(context, keys if keys.operator_public else key_files.PLACEHOLDER_KEYS, PUSH_STEPS)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
-        if not _replaces_key(context):
+        if not _will_replace_operator_key(context):
             return Outcome(
                 report=_install(context, key_files.ensure_keys(context.cluster), PUSH_STEPS, release_locks=True)
             )
@@ -114,13 +114,13 @@ class PushKeys(Operation[Plan, Outcome]):
         return Outcome(report=report)
 
 
-def _replaces_key(context: ClusterReader) -> bool:
+def _will_replace_operator_key(context: ClusterReader) -> bool:
     """Return whether `keys push` will give this machine a new operator key.
 
     That happens if the current key was imported from another machine or has been revoked. All hosts must be selected
     too, because the old key is given up only when every host accepts the new key.
     """
-    return context.is_whole and key_files.needs_own_key(context.cluster)
+    return context.selects_all_hosts and key_files.needs_own_key(context.cluster)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -153,7 +153,7 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
         # Skip the usual final check that the apps still work. Marathon cannot be asked afterwards, because the SSH
         # login to its hosts changes.
-        return Impact(is_watched=False)
+        return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
         cluster = context.cluster
@@ -184,7 +184,7 @@ class RevokeOperator(Operation[Plan, Outcome]):
         return _plan_key_change(context, keys, REMOVAL_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
-        return Impact(is_watched=False)
+        return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         return Outcome(
@@ -251,11 +251,11 @@ class RevokeKeys(Operation[Plan, Outcome]):
         return replace(plan, question=question)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
-        return Impact(is_watched=False)
+        return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
         report = _revoke_and_confirm(context, key_files.mark_all_replaced(context.cluster), REPLACEMENT_STEPS)
-        if not report.failed and context.is_whole:
+        if not report.failed and context.selects_all_hosts:
             key_files.remove_keys(context.cluster)
         return Outcome(report=report)
 

@@ -90,7 +90,7 @@ def _report_skipped_hosts(context: ClusterReader, report: Report) -> None:
     If --limit excludes some hosts, only print a warning, because the operator chose to skip them. Otherwise, add a
     failure for each host that belongs to the cluster but is missing from the inventory, which must be outdated.
     """
-    if not context.is_whole:
+    if not context.selects_all_hosts:
         left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]
         context.events.warn(f"warning: --limit left out {host_list(left_out, 60)}, where the revoked keys still work")
         return

@@ -61,14 +61,14 @@ class SecurePlan(Plan):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rotated(Outcome):
+class SecureOutcome(Outcome):
     """The outcome of `mesosctl secure`, with or without a rotation."""
 
     is_paused: bool = False
     """Whether the rotation stopped after its first step: both CAs are trusted, and the old CA is still in use."""
 
 
-class Secure(Operation[SecurePlan, Rotated]):
+class Secure(Operation[SecurePlan, SecureOutcome]):
     """Secures an unsecured cluster, rotates a cluster's secrets, or applies an inventory that has `secure: true`."""
 
     action = "secure"
@@ -104,7 +104,7 @@ class Secure(Operation[SecurePlan, Rotated]):
         Raises RefusedError if a rotation needs the CA's private key and this machine lacks it. Also raises RefusedError
         for a running cluster of Apache Mesos, which cannot switch to TLS without losing its tasks.
         """
-        steps, cluster = workflow.steps_for(context.limit), context.cluster
+        steps, cluster = workflow.build_bootstrap_steps(context.limit), context.cluster
         if self.change is SecureChange.BOOTSTRAP:
             plan = plan_steps(context.accepting(FRAMEWORK_AUTHENTICATION_CHECK), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
@@ -145,13 +145,13 @@ class Secure(Operation[SecurePlan, Rotated]):
         return previewed if self.change is SecureChange.TURN_ON else plan
 
     def impact(self, plan: SecurePlan, context: ClusterReader) -> Impact:
-        replaces_authority = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
-        return Impact(applies=context.cluster, replaces_authority=replaces_authority)
+        replaces_ca = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
+        return Impact(applies=context.cluster, replaces_ca=replaces_ca)
 
-    def apply(self, plan: SecurePlan, context: ClusterWriter) -> Rotated:
+    def apply(self, plan: SecurePlan, context: ClusterWriter) -> SecureOutcome:
         context = context.accepting(FRAMEWORK_AUTHENTICATION_CHECK)
         if self.change is SecureChange.BOOTSTRAP:
-            return Rotated(report=context.apply_steps(plan.steps, release_locks=True))
+            return SecureOutcome(report=context.apply_steps(plan.steps, release_locks=True))
         if self.change is SecureChange.ROTATE:
             return rotate_secrets(context, pause=self._pause)
 
@@ -159,7 +159,7 @@ class Secure(Operation[SecurePlan, Rotated]):
             context = _set_secure_and_bootstrap(context, MOVING)
             _require_credentials(context)
         _set_secure_and_bootstrap(context, True)
-        return Rotated()
+        return SecureOutcome()
 
 
 def list_unrotated_passwords(cluster: Cluster) -> list[str]:
@@ -193,7 +193,7 @@ def uses_old_authority(stored_vault: Vault | None) -> bool:
     )
 
 
-def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
+def rotate_secrets(context: ClusterWriter, *, pause: bool) -> SecureOutcome:
     """Replace the cluster's CA and passwords, or continue a rotation that was interrupted.
 
     There are three steps: accept the new secrets, use the new secrets, and drop the old secrets. Each step is first
@@ -213,14 +213,14 @@ def rotate_secrets(context: ClusterWriter, *, pause: bool) -> Rotated:
         if len(stored_vault.generations) == 1:
             break
         if pause and uses_old_authority(stored_vault):
-            return Rotated(is_paused=True)
+            return SecureOutcome(is_paused=True)
         stored_vault = vault.advance_rotation(context.cluster)
 
     vault.finish_rotation(context.cluster)
     # Update the record that the servers keep about the cluster. A plain `Events()` prints no progress.
     silent_context = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
     raise_if_failed(silent_context.apply_steps([record.STEP]), RUN_AGAIN_ADVICE)
-    return Rotated()
+    return SecureOutcome()
 
 
 def _set_secure_and_bootstrap(context: ClusterWriter, secure: bool | str) -> ClusterWriter:
@@ -231,7 +231,7 @@ def _set_secure_and_bootstrap(context: ClusterWriter, secure: bool | str) -> Clu
 
 
 def _bootstrap(context: ClusterWriter) -> None:
-    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit)), RUN_AGAIN_ADVICE)
+    raise_if_failed(context.apply_steps(workflow.build_bootstrap_steps(context.limit)), RUN_AGAIN_ADVICE)
 
 
 def _update_zookeeper_acls(cluster: Cluster) -> None:

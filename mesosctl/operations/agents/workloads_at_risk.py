@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Role
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import ClusterReader
-from mesosctl.tasks.mesos.service import AGENT, work_dir
+from mesosctl.tasks.mesos.service import AGENT, list_work_dirs
 
 
 def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
@@ -46,7 +46,7 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
         elif not cluster.can(Capability.TRASH):
             report = replace(report, trash=_read_holdings_from_facts(name, host_facts, None).trash)
         # Prefer the work directory that is configured on the host, and fall back to the inventory's setting.
-        configured = work_dir(host_facts.mesos.agent)  # a tuple with one path or none
+        configured = list_work_dirs(host_facts.mesos.agent)  # a tuple with one path or none
         directory = configured[0] if configured else cluster.agent(cluster.host(name)).work_dir
         holdings.append(replace(report, work_dir=directory))
     return holdings

@@ -47,7 +47,7 @@ class ApiCall:
         return bool(re.search(r"/page/agents/[^/]+/", self.path))
 
     @property
-    def changes(self) -> bool:
+    def may_change_cluster(self) -> bool:
         """Whether the request may change the cluster.
 
         Every call to Mesos' `/api/v1` is a POST, so the `type` in its JSON body decides. If the type cannot be read,

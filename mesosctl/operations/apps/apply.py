@@ -19,7 +19,7 @@ from mesosctl.definitions.jobs import split_jobs
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import list_differences
-from mesosctl.inspection.apps.kept_volumes import describe_beyond_file, with_volumes_of_rollbacks
+from mesosctl.inspection.apps.kept_volumes import add_kept_volumes_to_file, describe_volumes_added_to_file
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
@@ -90,7 +90,13 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         # Have Marathon validate the `desired` changes in a dry run. Then divide the changes into waves, so that each
         # app is deployed after the apps that it depends on.
         plan = complete_plan(
-            plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
+            plan,
+            tree,
+            connection,
+            command="app apply",
+            force=self.force,
+            accepted=self.accepted,
+            changes_to_validate=desired,
         )
         plan = replace(plan, warnings=(*plan.warnings, *_describe_kept_volumes(tree)))
         if len(plan.waves) > 1 and not self.options.wait:
@@ -167,7 +173,7 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     from_file = specs.build_replacement(before, definition.body)
     # A rollback never removes or shrinks a volume, so the stored app may have volumes that its file lacks. Keep those
     # volumes.
-    after = with_volumes_of_rollbacks(from_file, before)
+    after = add_kept_volumes_to_file(from_file, before)
     # The labels that mesosctl itself adds do not count as a change by the user. `whole` means that the new definition
     # replaces the old one entirely, instead of being merged into it.
     change = compare_specs(_strip_own_labels(before), _strip_own_labels(after), whole=True)
@@ -186,8 +192,8 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     # Changing only mesosctl's own labels would restart the app, so keep them unless the app is updated anyway.
     if kind is not ChangeKind.UPDATE and "labels" in from_file:
         after = {**after, "labels": from_file["labels"]}
-    asks_for_none = specs.stated_instances(definition.body) == 0
-    return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
+    wants_zero_instances = specs.stated_instances(definition.body) == 0
+    return replace(change, kind=kind, before=before, after=after, wants_zero_instances=wants_zero_instances)
 
 
 def _describe_kept_volumes(tree: DesiredTree) -> Iterator[str]:
@@ -196,7 +202,7 @@ def _describe_kept_volumes(tree: DesiredTree) -> Iterator[str]:
     """
     for id, member in tree.specs.items():
         if id in tree.present:
-            yield from describe_beyond_file(member.body, tree.present[id].body)
+            yield from describe_volumes_added_to_file(member.body, tree.present[id].body)
 
 
 def _strip_own_labels(spec: Spec) -> Spec:

@@ -9,7 +9,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import are_locked_only_by_first_start
-from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, add_verdict, find_losses
@@ -84,7 +84,7 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
     def _fetch_contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
         """Return the definition of the app or pod `id`, or the definitions of all apps and pods in the group `id`."""
         if not self.are_groups:
-            return (find(connection, id).spec,)
+            return (find_app_or_pod(connection, id).spec,)
         return tuple(
             member.body for member in specs.list_group_members(connection.marathon.group(id)) if not member.is_group
         )

@@ -87,7 +87,7 @@ class Drain:
         `confirmed` is the plan that the operator has seen. An app loses a task without a replacement only if that plan
         said so. If the drain cannot continue, this method raises MesosctlError, and the apps keep running.
         """
-        self._refuse_concurrent(confirmed)
+        self._refuse_concurrent_drain(confirmed)
         self._wait_for_deployments(confirmed.agent, tell)
         self.deactivate()
         tell(f"{self._host.name} no longer accepts new tasks")
@@ -102,7 +102,7 @@ class Drain:
                 self._move_instances(self._marathon, plan, current, tell)
             self._wait_for_jobs(plan.agent, tell)
         if plan.agent.state != "DRAINED":
-            self._finish(plan.agent)
+            self._kill_remaining_tasks(plan.agent)
 
     def deactivate(self) -> None:
         """Stop the agent from getting new tasks."""
@@ -151,7 +151,7 @@ class Drain:
     def _list_job_runs(self, agent: Agent) -> tuple[ActiveRun, ...]:
         return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()
 
-    def _refuse_concurrent(self, plan: Moves) -> None:
+    def _refuse_concurrent_drain(self, plan: Moves) -> None:
         """Raise RefusedError if the unfinished drain of another host has scaled up one of this plan's apps.
 
         Otherwise this drain would mistake the app's temporary instance count for its original count.
@@ -200,7 +200,7 @@ class Drain:
         # Save the counts before anything is scaled, so that an interrupted drain can restore them.
         with lock_state_folder(self._state):
             # Check again, because two drains may have begun at the same moment.
-            self._refuse_concurrent(plan)
+            self._refuse_concurrent_drain(plan)
             write_private(self._counts_file, json.dumps(saved_counts))
 
         for id, instances in scaled_up_counts.items():
@@ -245,7 +245,7 @@ class Drain:
                 for run in self._list_job_runs(agent):
                     tell(f"killing {run}, which has not finished")
 
-    def _finish(self, agent: Agent) -> None:
+    def _kill_remaining_tasks(self, agent: Agent) -> None:
         """Let the master kill what is left, and wait until all tasks have ended."""
         self._master.drain(agent)
 

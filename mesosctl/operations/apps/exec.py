@@ -22,7 +22,7 @@ from mesosctl.clients.task_session import (
     choose_task,
 )
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.model import DeclaredCluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.support.frozen import frozen
@@ -50,7 +50,7 @@ def find_exec_target(
     `instance` and `container` narrow the choice, if the user has given them. `agent_user` is the user name for the
     agent's API. Nothing is changed.
     """
-    app = specs.state_of(connection.marathon, find(connection, name))
+    app = specs.state_of(connection.marathon, find_app_or_pod(connection, name))
     see_why = f"see why: {connection.format_command(f'show {app.id}')}"
     if not app.instances:
         raise SessionError(f"{app.id} has no instances", fix=see_why)

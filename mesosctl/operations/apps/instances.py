@@ -9,7 +9,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.state import Instance
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
@@ -33,7 +33,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> KillPlan:
-        stored = find(connection, self.name)
+        stored = find_app_or_pod(connection, self.name)
         app = specs.state_of(connection.marathon, stored)
         instance = app.instance(self.instance)
         return KillPlan(
@@ -46,7 +46,7 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
         (change,), instance = plan.changes, plan.instance
         # An app with zero instances normally gets a warning in the final report. Listing the app in
         # `zero_instance_apps` suppresses that warning.
-        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
+        tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=[change.id])
         specs.kill(connection.marathon, change.id, instance)
         title = f"kill {instance.task} on {instance.host}"
         # The kill starts no deployment, hence None. Wait until the app is ready without the killed tasks.
@@ -73,11 +73,13 @@ class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     options: WaitOptions
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
-        changes = tuple(SpecChange(id=find(connection, name).id, kind=ChangeKind.NONE) for name in self.names)
+        changes = tuple(
+            SpecChange(id=find_app_or_pod(connection, name).id, kind=ChangeKind.NONE) for name in self.names
+        )
         return AppsPlan(pending=False, changes=changes)
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         ids = [change.id for change in plan.changes]
-        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=ids)
+        tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=ids)
         tracker.follow(ids, None, f"wait for {', '.join(ids)}", Reached.READY)
         return tracker.outcome

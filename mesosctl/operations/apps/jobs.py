@@ -78,7 +78,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, Sequence[JobChange]]):
 
         verdict = admission.fetch_verdict(connection, Change(jobs=tuple(job.body for job in self.definitions)))
         changes = () if verdict.refusals else self._compare_jobs(jobs, stored)
-        verdict = _downgrade_old_mistakes(verdict, changes)
+        verdict = _downgrade_mistakes_of_unchanged_jobs(verdict, changes)
 
         sources = {job.id: job.source for job in self.definitions}
         return JobsPlan(
@@ -170,7 +170,7 @@ def _compare_job(jobs: JobClient, definition: Definition, stored: JobStatus | No
     return JobChange(definition=definition, kind="update", diff=make_masked_diff(definition.id, before, after))
 
 
-def _downgrade_old_mistakes(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
+def _downgrade_mistakes_of_unchanged_jobs(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
     """Return the verdict with the mistakes in unchanged jobs turned into warnings.
 
     A mistake that Marathon has already stored should not stop the command. Current versions of mesosctl's Marathon

@@ -49,7 +49,7 @@ class SpecChange:
     """The names of the fields that differ."""
     diff: tuple[str, ...] = ()
     """The differences as a unified diff, without secrets."""
-    asks_for_none: bool = False
+    wants_zero_instances: bool = False
     """Whether the user's definition explicitly sets the number of instances to 0."""
 
     @property

@@ -20,7 +20,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
-from mesosctl.inspection.apps.kept_volumes import describe_kept_now
+from mesosctl.inspection.apps.kept_volumes import describe_volumes_kept_by_rollback
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
 from mesosctl.operations.apps.admission import list_data_risks, list_known_unserved, list_lost_fields
 from mesosctl.operations.apps.events import (
@@ -36,7 +36,7 @@ from mesosctl.operations.apps.events import (
 )
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
-from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, retry_while_unavailable
+from mesosctl.operations.apps.release_requests import ReleaseRequests, may_have_taken_effect, retry_while_unavailable
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 
@@ -85,8 +85,8 @@ class AppsRelease:
             connection,
             emit,
             options,
-            known_unserved=list_known_unserved(plan.verdict),
-            asked_for_none={change.id for change in plan.changes if change.asks_for_none},
+            apps_with_unserved_urls=list_known_unserved(plan.verdict),
+            zero_instance_apps={change.id for change in plan.changes if change.wants_zero_instances},
             lost_fields=self._lost_fields,
             risks=list_data_risks(plan.verdict),
         )
@@ -111,7 +111,7 @@ class AppsRelease:
             self._advise_after_interrupt()
             raise
 
-    def await_unchanged(self, reached: Reached, *, reports_all: bool = False) -> None:
+    def await_unchanged(self, reached: Reached, *, reports_working_apps: bool = False) -> None:
         """Wait for the apps that the release left unchanged, if they are not working yet, and report them.
 
         An app that matches its file may still be deploying or broken, if an earlier command failed and was not rolled
@@ -119,7 +119,7 @@ class AppsRelease:
         reports announce, such as "ready".
         """
         unchanged = {change.id: change.after for change in self._plan.select_changes(ChangeKind.NONE)}
-        always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
+        always_reported = unchanged.keys() if reports_working_apps else {lost.id for lost in self._lost_fields}
 
         # An app does not work yet if one of its URLs is not served. The judgement, which is the tracker's detector of
         # failures, knows which URLs count. The `WaitGoal` adds the URLs that the load balancer has yet to pick up.
@@ -155,7 +155,7 @@ class AppsRelease:
         try:
             yield
         except MesosctlError as error:
-            if is_uncertain(error):
+            if may_have_taken_effect(error):
                 fix = "Marathon may have accepted part of the release. Run the command again to complete it"
                 raise MesosctlError(error.what, where=error.where, fix=fix) from None
             if self._requests.has_changed:
@@ -189,7 +189,9 @@ class AppsRelease:
             fix = f"nothing was rolled back; see: {self._connection.format_command('list')}"
             raise MesosctlError(error.what, fix=fix) from None
         except DeploymentError as error:
-            raise (self._roll_back(error) if self._rolls_back else self._explain_kept_release(error)) from None
+            raise (
+                self._roll_back(error) if self._rolls_back else self._explain_failure_without_rollback(error)
+            ) from None
         if is_last:
             self.tracker.report([change.id for change in sent], Reached.DEPLOYED)
 
@@ -223,7 +225,11 @@ class AppsRelease:
         """Return a line for each volume that a restored app has kept from the failed release."""
         results = self._requests.results
         restored = (change for change in self._plan.released if results.get(change.id) is RollbackResult.RESTORED)
-        return [line for change in restored for line in describe_kept_now(self._connection.marathon, change.before)]
+        return [
+            line
+            for change in restored
+            for line in describe_volumes_kept_by_rollback(self._connection.marathon, change.before)
+        ]
 
     def _describe_result(self, id: str) -> str:
         result = self._requests.results[id]
@@ -236,7 +242,7 @@ class AppsRelease:
         """Wait until the rolled-back apps have settled and the new apps are gone. Return reports on the apps that
         remain.
         """
-        rollback_results, rollback_deployments = self._requests.results, self._requests.undoing
+        rollback_results, rollback_deployments = self._requests.results, self._requests.undo_deployments
         reports: tuple[AppReport, ...] = ()
         if remaining := [
             id for id in rollback_results if rollback_results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)
@@ -254,7 +260,7 @@ class AppsRelease:
             self.tracker.watch(destroyed, rollback_deployments, "", WaitGoal(gone=True))
         return reports
 
-    def _explain_kept_release(self, cause: DeploymentError) -> MesosctlError:
+    def _explain_failure_without_rollback(self, cause: DeploymentError) -> MesosctlError:
         """Return the error for a failed release that is not rolled back."""
         advice = f"{cause.fix}\n  " if cause.fix else ""
         return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._suggest_next_steps()}")

@@ -110,8 +110,10 @@ class DesiredTree:
 
 
 def plan_creation(member: Definition) -> SpecChange:
-    asks_for_none = specs.stated_instances(member.body) == 0
-    return SpecChange(id=member.id, kind=ChangeKind.CREATE, after=member.body, asks_for_none=asks_for_none)
+    wants_zero_instances = specs.stated_instances(member.body) == 0
+    return SpecChange(
+        id=member.id, kind=ChangeKind.CREATE, after=member.body, wants_zero_instances=wants_zero_instances
+    )
 
 
 AnyRelease = TypeVar("AnyRelease", bound=ReleasePlan)
@@ -125,7 +127,7 @@ def complete_plan(
     command: str,
     force: bool,
     accepted: Collection[str],
-    judged: Sequence[SpecChange],
+    changes_to_validate: Sequence[SpecChange],
 ) -> AnyRelease:
     """Complete a plan that has only `changes` and `groups`, by adding Marathon's verdict, the waves and the warnings.
 
@@ -136,8 +138,8 @@ def complete_plan(
     pruned = tuple(change.id for change in plan.select_changes(ChangeKind.DESTROY))
     change = Change(
         groups=tuple(_select_groups_to_check(tree, plan.groups)),
-        apps=tuple(change.after for change in judged if not specs.is_pod(change.after)),
-        pods=tuple(change.after for change in judged if specs.is_pod(change.after)),
+        apps=tuple(change.after for change in changes_to_validate if not specs.is_pod(change.after)),
+        pods=tuple(change.after for change in changes_to_validate if specs.is_pod(change.after)),
         removals=pruned,
         force=force,
     )
@@ -217,7 +219,7 @@ def _warn_of_suspended_apps(connection: ClusterConnection, plan: ReleasePlan) ->
     Changed apps get the same warning later, in the report on their deployment.
     """
     for change in plan.select_changes(ChangeKind.NONE):
-        if specs.instances_of(change.before) == 0 and not change.asks_for_none:
+        if specs.instances_of(change.before) == 0 and not change.wants_zero_instances:
             scale = connection.format_command(f"scale {change.id} 1")
             yield f"{change.id} stays suspended, because its file sets no instances; to start it, run: {scale}"
 

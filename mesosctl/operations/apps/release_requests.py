@@ -58,14 +58,14 @@ class ReleaseRequests:
         self._changed_groups: list[GroupChange] = []
         self._prepared: set[str] = set()
         """The ids of the apps and pods that `prepare` has created with zero instances."""
-        self._with_data: set[str] = set()
+        self._with_restored_data: set[str] = set()
         """The ids of the apps and pods whose volumes may have received restored data. A rollback must not destroy
         them.
         """
         self.sent: list[Sent] = []
         self.results: dict[str, RollbackResult] = {}
         """What the rollback has done with each app or pod, by id."""
-        self.undoing: list[Deployment] = []
+        self.undo_deployments: list[Deployment] = []
         """The deployments that the rollback has started."""
 
     @property
@@ -91,7 +91,7 @@ class ReleaseRequests:
 
         for change in self._plan.released:
             if hostnames := self._plan.places.get(change.id):
-                self._with_data.add(change.id)
+                self._with_restored_data.add(change.id)
                 trashed_data.reserve_volumes(self._marathon, change, hostnames)
 
     def send(self, changes: Sequence[SpecChange]) -> Iterator[Sent]:
@@ -127,12 +127,12 @@ class ReleaseRequests:
         for change in self._plan.released:
             if change.id not in self._prepared or change.id in self.results:
                 continue
-            if change.id in self._with_data:
+            if change.id in self._with_restored_data:
                 self.results[change.id] = RollbackResult.SUSPENDED
             else:
                 # The app never had an instance or a volume, so nothing is lost.
                 with suppress(NotFound):
-                    self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
+                    self.undo_deployments.append(specs.destroy(self._marathon, change.after, force=True))
                 self.results[change.id] = RollbackResult.DESTROYED
 
         # Restore the dependencies of the groups.
@@ -175,7 +175,7 @@ class ReleaseRequests:
             return False
 
         try:
-            self.undoing.append(self._marathon.cancel(deployment.id))
+            self.undo_deployments.append(self._marathon.cancel(deployment.id))
         except NotFound:
             return False
         self.results |= results
@@ -207,9 +207,11 @@ class ReleaseRequests:
             return result if is_already_undone else RollbackResult.SUPERSEDED
 
         if result is RollbackResult.DESTROYED:
-            self.undoing.append(specs.destroy(self._marathon, present, force=True))
+            self.undo_deployments.append(specs.destroy(self._marathon, present, force=True))
         elif result is not RollbackResult.KEPT:
-            self.undoing.append(specs.update(self._marathon, present, rollback_definition, force=True, whole=True))
+            self.undo_deployments.append(
+                specs.update(self._marathon, present, rollback_definition, force=True, whole=True)
+            )
         return result
 
 
@@ -221,7 +223,7 @@ def retry_while_unavailable(request: Callable[[], Answer]) -> Answer:
     return retry(request, on=(TransportError, Unavailable), timeout=LEADER_SECONDS, interval=1.0)
 
 
-def is_uncertain(error: MesosctlError) -> bool:
+def may_have_taken_effect(error: MesosctlError) -> bool:
     """Return whether Marathon may have made the change although the request failed with this error."""
     return isinstance(error, TransportError | Unavailable)
 

@@ -17,7 +17,7 @@ from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import has_unservable_labels
-from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import (
@@ -44,7 +44,7 @@ class RestartPlan(AppsPlan):
 
     secret_undo: SecretUndo = SecretUndo()
     """The secrets that have changed since the running instances started."""
-    known_unserved: tuple[str, ...] = ()
+    apps_with_unserved_urls: tuple[str, ...] = ()
     """A tuple with the app's id if one of its URLs was not served even before the restart, and otherwise empty.
 
     For such an app, an unserved URL does not count as a failure of the restart.
@@ -67,11 +67,11 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
         """Find the app or pod and its changed secrets, and add the result of Marathon's dry run (the "verdict") to the
         plan.
         """
-        marathon, target = connection.marathon, find(connection, self.name)
+        marathon, target = connection.marathon, find_app_or_pod(connection, self.name)
         plan = RestartPlan(
             changes=(SpecChange(id=target.id, kind=ChangeKind.RESTART, before=target.spec),),
             secret_undo=SecretUndo.plan(marathon, [target.id] if target.spec.get("secrets") else []),
-            known_unserved=(target.id,) if has_unservable_labels(specs.state_of(marathon, target)) else (),
+            apps_with_unserved_urls=(target.id,) if has_unservable_labels(specs.state_of(marathon, target)) else (),
         )
 
         if target.kind == "pod":
@@ -84,7 +84,9 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Restart the app or pod, and wait until its new instances work. If they fail, roll back and raise."""
         (change,) = plan.changes
-        tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
+        tracker = DeploymentTracker(
+            connection, emit, self.options, apps_with_unserved_urls=plan.apps_with_unserved_urls
+        )
         # Note which ports are open now, because they must be open after the restart too.
         tracker.ports.record_open_ports([change.id])
         deployment = specs.restart(connection.marathon, change.before, force=self.force)

@@ -19,8 +19,8 @@ from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
-from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kept
-from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.inspection.apps.kept_volumes import add_kept_volumes, describe_kept_volumes
+from mesosctl.inspection.apps.lookup import absolute, find_app_or_pod
 from mesosctl.operations.apps.admission import list_known_unserved, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -35,7 +35,7 @@ class AppRollbackPlan(AppsPlan):
     """The plan to return one app or pod to `version`."""
 
     version: str
-    cancels: str | None = None
+    deployment_id_to_cancel: str | None = None
     """The id of a deployment in progress, if cancelling that deployment achieves this rollback.
 
     Cancelling is better than a new deployment, because it keeps the old instances that still run.
@@ -62,12 +62,12 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
 
         Persistent volumes that have been added or enlarged since that version are kept, with a warning.
         """
-        present = find(connection, self.name)
+        present = find_app_or_pod(connection, self.name)
         history = VersionHistory(connection.marathon, present)
         version = history.find_version(self.to) if self.to else history.choose_rollback_version()
         earlier = history.make_rollback_definition(version)
         restored = add_kept_volumes(connection.marathon, earlier, present.spec)
-        kept_volume_warnings = tuple(describe_kept(earlier, restored))
+        kept_volume_warnings = tuple(describe_kept_volumes(earlier, restored))
         change = compare_specs(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
             return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept_volume_warnings)
@@ -86,7 +86,7 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         plan = AppRollbackPlan(
             changes=(change,),
             version=version,
-            cancels=deployment_to_cancel,
+            deployment_id_to_cancel=deployment_to_cancel,
             force=self.force or own_deployment is not None,
             warnings=warnings,
         )
@@ -103,7 +103,9 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             return ()
 
         (change,) = plan.changes
-        tracker = DeploymentTracker(connection, emit, self.options, known_unserved=list_known_unserved(plan.verdict))
+        tracker = DeploymentTracker(
+            connection, emit, self.options, apps_with_unserved_urls=list_known_unserved(plan.verdict)
+        )
         deployment = _send_rollback(connection.marathon, plan)
         has_instances = specs.instances_of(change.after) > 0
 
@@ -136,10 +138,10 @@ def _is_undone_by_cancelling(
 
 def _send_rollback(marathon: MarathonClient, plan: AppRollbackPlan) -> Deployment:
     """Cancel the running deployment if the plan says so, or else send the earlier definition. Return the deployment."""
-    if plan.cancels:
+    if plan.deployment_id_to_cancel:
         # If the deployment has finished since the plan was made, fall back to an update.
         with suppress(NotFound):
-            return marathon.cancel(plan.cancels)
+            return marathon.cancel(plan.deployment_id_to_cancel)
     (change,) = plan.changes
     return specs.update(marathon, change.before, change.after, force=plan.force, whole=True)
 
@@ -173,11 +175,11 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
         """
         deployment = deployments.find_by_name(connection.marathon, self.name)
         if not deployment:
-            return CancelPlan(pending=False, id=find(connection, self.name).id)
+            return CancelPlan(pending=False, id=find_app_or_pod(connection, self.name).id)
         # Undoing a deployment destroys the apps that it created. Refuse to do so if that would delete persistent
         # volumes.
         if not self.keeps:
-            deployments.refuse_release_of_volumes(connection.marathon, deployment)
+            deployments.refuse_rollback_that_loses_volumes(connection.marathon, deployment)
 
         changes = tuple(SpecChange(id=id, kind=self._predict_effect(deployment, id)) for id in deployment.affected)
         destroys = any(change.kind is ChangeKind.DESTROY for change in changes)
@@ -197,7 +199,7 @@ class CancelDeployment(MarathonOperation[CancelPlan, AppEvent, AppsOutcome]):
 
         restored = [change.id for change in plan.select_changes(ChangeKind.ROLLBACK)]
         destroyed = [change.id for change in plan.select_changes(ChangeKind.DESTROY)]
-        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=restored)
+        tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=restored)
         rollback = connection.marathon.cancel(plan.deployment)
         if restored:
             tracker.follow(restored, rollback, f"roll back {', '.join(restored)}", Reached.ROLLED_BACK)

@@ -100,7 +100,13 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         # Have Marathon validate the new definitions in a dry run. The result is stored in `plan.verdict`.
         created = plan.select_changes(ChangeKind.CREATE)
         plan = complete_plan(
-            plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
+            plan,
+            tree,
+            connection,
+            command="app run",
+            force=self.force,
+            accepted=self.accepted,
+            changes_to_validate=created,
         )
 
         # The dry run did not cover the definitions that already exist and match. Check those locally, and add a warning
@@ -116,11 +122,11 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
         )
         # Make the deployment fail unless the app listens on the port given with `--port`.
         if self.container_port:
-            release.tracker.ports.demand(self.definitions[0].id, self.container_port)
+            release.tracker.ports.require_port(self.definitions[0].id, self.container_port)
 
         release.deploy()
         if self.options.wait:
-            release.await_unchanged(Reached.RUNNING, reports_all=True)
+            release.await_unchanged(Reached.RUNNING, reports_working_apps=True)
         return release.tracker.outcome
 
 
@@ -129,7 +135,7 @@ def _compare_with_existing(present: Definition, desired: Definition) -> SpecChan
     ignored.
     """
     change = compare_specs(present.body, desired.body, whole=False)
-    return replace(change, asks_for_none=specs.stated_instances(desired.body) == 0)
+    return replace(change, wants_zero_instances=specs.stated_instances(desired.body) == 0)
 
 
 def _make_refusal(

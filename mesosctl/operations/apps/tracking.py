@@ -71,16 +71,16 @@ class DeploymentTracker:
         emit: EmitAppEvent,
         options: WaitOptions,
         *,
-        known_unserved: Collection[str] = (),
-        asked_for_none: Collection[str] = (),
+        apps_with_unserved_urls: Collection[str] = (),
+        zero_instance_apps: Collection[str] = (),
         lost_fields: Sequence[Finding] = (),
         risks: Sequence[Finding] = (),
     ) -> None:
         self.connection = connection
         self.emit = emit
         self.options = options
-        self._known_unserved = known_unserved
-        self._asked_for_none = asked_for_none
+        self._apps_with_unserved_urls = apps_with_unserved_urls
+        self._zero_instance_apps = zero_instance_apps
         self._lost_fields = lost_fields
         self._risks = risks
         self._reports: list[AppReport] = []
@@ -154,11 +154,13 @@ class DeploymentTracker:
         judgement = Judgement(
             definitions,
             self.options.patience,
-            known_unserved=self._known_unserved,
-            awaited_ports=self.ports.list_awaited,
+            apps_with_unserved_urls=self._apps_with_unserved_urls,
+            awaited_ports=self.ports.list_awaited_ports,
         )
         try:
-            goal = WaitGoal(steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited)
+            goal = WaitGoal(
+                steady=steady, unserved=judgement.list_blocking_urls, awaited_ports=self.ports.list_awaited_ports
+            )
             self.watch(list(definitions), deployments, title, goal, judgement=judgement)
         except DeploymentReplaced:
             # Someone else's deployment has replaced ours, so there is no failure to explain.
@@ -172,7 +174,7 @@ class DeploymentTracker:
 
         Use it for definitions that have run before, as in a rollback.
         """
-        return Judgement(definitions, self.options.patience, known_unserved=self._known_unserved)
+        return Judgement(definitions, self.options.patience, apps_with_unserved_urls=self._apps_with_unserved_urls)
 
     def watch(
         self,
@@ -218,8 +220,8 @@ class DeploymentTracker:
                     reached=reached,
                     state=app,
                     addresses=self._list_addresses(app),
-                    access=replace(access, warnings=(*access.warnings, *self._list_warnings(id))),
-                    doubts=(*self._describe_doubts(app), *access.doubts),
+                    access=replace(access, warnings=(*access.warnings, *self._list_data_risk_warnings(id))),
+                    doubts=(*self._describe_doubts(app), *access.no_response_warnings),
                 )
             self._reports.append(report)
             self.emit(report)
@@ -235,11 +237,11 @@ class DeploymentTracker:
         """Return the addresses at which the user can reach the app. The result is empty if the app uses none of its
         ports.
         """
-        if self.ports.has_only_unused(app.id):
+        if self.ports.has_only_unused_default_port(app.id):
             return ()
         return tuple(map(self.connection.resolve_task_address, app.addresses))
 
-    def _list_warnings(self, id: str) -> list[AppWarning]:
+    def _list_data_risk_warnings(self, id: str) -> list[AppWarning]:
         return [AppWarning(code=risk.code, message=risk.message, fix=risk.fix) for risk in self._risks if risk.id == id]
 
     def _describe_doubts(self, app: AppState) -> Iterator[str]:
@@ -249,7 +251,7 @@ class DeploymentTracker:
         for lost in self._lost_fields:
             if lost.id == app.id:
                 yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
-        if not app.wanted and app.id not in self._asked_for_none:
+        if not app.wanted and app.id not in self._zero_instance_apps:
             yield f"it is suspended; to start it, run: {self.connection.format_command(f'scale {app.id} 1')}"
 
     def _announce_deployment(self, ids: Sequence[str], deployment: Deployment | None, title: str) -> str:

@@ -15,7 +15,7 @@ from mesosctl.definitions.edit import collect_changed_fields, is_assignment, mer
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
-from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.operations.apps.admission import list_data_risks, list_known_unserved, list_lost_fields, make_change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -55,12 +55,12 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         run.
         """
         file = self._get_file_argument()
-        present = find(connection, self.name).spec
+        present = find_app_or_pod(connection, self.name).spec
         desired = collect_changed_fields(present, file, list(filter(is_assignment, self.arguments)))
         # Pods and apps keep their instance count in different fields, and `specs` recognizes a pod by the key
         # `containers`. `desired` has only the changed fields, so it may lack that key.
         desired_as_spec = {"containers": [], **desired} if specs.is_pod(present) else desired
-        asks_for_none = specs.stated_instances(desired_as_spec) == 0
+        wants_zero_instances = specs.stated_instances(desired_as_spec) == 0
 
         # Marathon has no partial update for pods. Removing a field (a value of None) also needs the whole definition.
         needs_whole = specs.is_pod(present) or None in desired.values()
@@ -69,7 +69,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
         whole = self.replaces or needs_whole
         desired = {**desired, "id": present["id"]}
 
-        change = replace(compare_specs(present, desired, whole=whole), asks_for_none=asks_for_none)
+        change = replace(compare_specs(present, desired, whole=whole), wants_zero_instances=wants_zero_instances)
         plan = UpdatePlan(pending=change.kind is not ChangeKind.NONE, changes=(change,), whole=whole)
 
         request = make_change([desired], force=self.force, partial=not whole)
@@ -86,8 +86,8 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             connection,
             emit,
             self.options,
-            known_unserved=list_known_unserved(plan.verdict),
-            asked_for_none=[change.id] if change.asks_for_none else [],
+            apps_with_unserved_urls=list_known_unserved(plan.verdict),
+            zero_instance_apps=[change.id] if change.wants_zero_instances else [],
             lost_fields=list_lost_fields(plan.verdict, plan.accepted),
             risks=list_data_risks(plan.verdict),
         )
@@ -131,7 +131,7 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     accepted: Sequence[str] = ()
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
-        present = find(connection, self.name).spec
+        present = find_app_or_pod(connection, self.name).spec
         desired: Spec = {**specs.make_scaling_fields(present, self.instances), "id": present["id"]}
         pending = specs.instances_of(present) != self.instances
         kind = ChangeKind.SCALE if pending else ChangeKind.NONE
@@ -144,7 +144,7 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes
         tracker = DeploymentTracker(
-            connection, emit, self.options, asked_for_none=[change.id], risks=list_data_risks(plan.verdict)
+            connection, emit, self.options, zero_instance_apps=[change.id], risks=list_data_risks(plan.verdict)
         )
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED

@@ -191,7 +191,7 @@ class VolumePlanner:
         outcomes: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
-                outcomes.append(self._decide_fate(resident, resident.site, reported_volumes))
+                outcomes.append(self._decide_outcome(resident, resident.site, reported_volumes))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
                 # An interrupted move has already switched this instance to its copy. Only the old volumes are left on
                 # the leaving agent.
@@ -205,7 +205,7 @@ class VolumePlanner:
             hindrances=tuple(outcome for outcome in outcomes if isinstance(outcome, Hindrance)),
         )
 
-    def _decide_fate(
+    def _decide_outcome(
         self, resident: Resident, site: VolumeSite, reported_volumes: Collection[str]
     ) -> VolumeMove | VolumeLoss | Hindrance:
         """Decide whether one instance on the leaving agent moves, loses its volumes, or cannot move yet.

@@ -29,11 +29,11 @@ from typing import NamedTuple
 import yaml
 from msgspec.structs import replace
 
-from mesosctl.engine.lock import LocalLock, owner
+from mesosctl.engine.lock import LocalLock, describe_operator
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import DeclaredCluster, folders
-from mesosctl.model.private_files import keep_copy, lock_state_folder, write_private
+from mesosctl.model.private_files import back_up_file, lock_state_folder, write_private
 from mesosctl.model.record import (
     find_folder_with_id,
     find_likeliest_folder,
@@ -83,7 +83,7 @@ class ImportedFile:
     """Whether the import keeps a copy of the file's current content next to the new file."""
 
 
-class NamedFiles(NamedTuple):
+class ReferencedFiles(NamedTuple):
     """The files that an inventory refers to, grouped by whether an export includes them."""
 
     exported: list[Path]
@@ -103,7 +103,7 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
     contents = Contents(
         cluster=cluster.name,
         made=time.time(),
-        by=owner(),
+        by=describe_operator(),
         inventory=_read_backup_file(inventory),
         files={
             str(path.relative_to(folder)): _read_backup_file(path)
@@ -113,12 +113,12 @@ def collect(inventory: Path, loaded: Loaded, cluster: DeclaredCluster, data: Dat
             path.name: _read_backup_file(path)
             for path in _list_exported_state_files(cluster)
             # Skip a key that is really the user's personal SSH key.
-            if not personal_files.is_borrowed_identity(path)
+            if not personal_files.is_personal_key_in_state_folder(path)
         },
         data=data,
     )
 
-    revisions_file = BackupFile(revisions.format_notes(_compute_revisions(contents)), contents.made)
+    revisions_file = BackupFile(revisions.format_revisions(_compute_revisions(contents)), contents.made)
     return replace(contents, state={**contents.state, REVISIONS: revisions_file})
 
 
@@ -163,7 +163,7 @@ def record_revisions(contents: Contents, inventory: Path | None = None) -> None:
     with lock_state_folder(state):
         recorded = _read_recorded_revisions(state)
         known = {name: revision for name, revision in recorded.items() if revision.number}
-        write_private(state.revisions, revisions.format_notes(known | _find_newer_revisions(contents, recorded)))
+        write_private(state.revisions, revisions.format_revisions(known | _find_newer_revisions(contents, recorded)))
 
 
 @contextmanager
@@ -182,12 +182,12 @@ def lock_control_state(contents: Contents, inventory: Path) -> Iterator[None]:
         lock.release()
 
 
-def classify_referenced_files(inventory: Path, loaded: Loaded) -> NamedFiles:
+def classify_referenced_files(inventory: Path, loaded: Loaded) -> ReferencedFiles:
     """Sort the existing files that the inventory refers to into exported, personal and other files."""
     folder = inventory.absolute().parent
     paths = sorted({Path(os.path.normpath(path)) for path in loaded.files if path.is_file()})
 
-    files = NamedFiles(exported=[], personal=[], others=[])
+    files = ReferencedFiles(exported=[], personal=[], others=[])
     for path in paths:
         if personal_files.is_personal(path):
             files.personal.append(path)
@@ -241,7 +241,7 @@ def describe_export(contents: Contents, inventory: Path, loaded: Loaded) -> Iter
 
     files = classify_referenced_files(inventory, loaded)
     state_files = _list_exported_state_files(loaded.cluster) if loaded.cluster else []
-    if personal := [*files.personal, *filter(personal_files.is_borrowed_identity, state_files)]:
+    if personal := [*files.personal, *filter(personal_files.is_personal_key_in_state_folder, state_files)]:
         yield f"not {', '.join(map(str, personal))}: files from ~/.ssh are personal"
     if files.others:
         yield f"not {', '.join(map(str, files.others))}: copy it yourself if it is needed elsewhere"
@@ -294,7 +294,7 @@ def plan_import(contents: Contents, inventory: Path, accepted: Collection[str] =
     newer_files = _find_newer_revisions(contents, _read_recorded_revisions(state))
     # An inventory also fails to load if the secrets in the state folder are damaged. So the inventory itself counts as
     # damaged only if the state folder is intact.
-    is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
+    is_damaged = bool(loaded and not loaded.cluster and not _is_state_folder_damaged(state))
     yield from _plan_edited_file(
         inventory, contents.inventory, "inventory", is_news=INVENTORY in newer_files, is_damaged=is_damaged
     )
@@ -327,7 +327,7 @@ def apply(files: Sequence[ImportedFile], contents: Contents, inventory: Path) ->
                 write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             if change.keeps:
-                keep_copy(change.path, KEPT_COPY_SUFFIX)
+                back_up_file(change.path, KEPT_COPY_SUFFIX)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
 
@@ -439,7 +439,7 @@ def _describe_replacement(path: Path, what: str, how: str) -> str:
     return f"{what}: {how}; the current one will be kept as {path.name}{KEPT_COPY_SUFFIX}"
 
 
-def _is_damaged(state: ClusterState) -> bool:
+def _is_state_folder_damaged(state: ClusterState) -> bool:
     """Return whether the vault or the list of users in the state folder cannot be read."""
     try:
         vault.read(state)

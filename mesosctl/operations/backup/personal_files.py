@@ -36,7 +36,7 @@ def is_personal(path: Path) -> bool:
     return bool(key) and (is_in_ssh_folder or key in map(_read_private_key, _list_own_ssh_files()))
 
 
-def is_borrowed_identity(path: Path) -> bool:
+def is_personal_key_in_state_folder(path: Path) -> bool:
     """Return whether a key in mesosctl's state folder for a cluster is really the user's personal key.
 
     That is the case if the file is a link into ~/.ssh, or a copy of one of the `id_*` keys in ~/.ssh.

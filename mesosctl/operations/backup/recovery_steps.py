@@ -46,10 +46,10 @@ def plan_start(context: ClusterReader) -> PlannedRun:
 
     A safety check normally refuses to start a cluster whose ZooKeeper has lost all its data. The plan skips that check.
     """
-    return PlannedRun(context.accepting(*_list_losses_to_accept(context)), services.make_start_steps())
+    return PlannedRun(context.accepting(*_list_checks_to_skip(context)), services.make_start_steps())
 
 
-def _list_losses_to_accept(context: ClusterReader) -> list[str]:
+def _list_checks_to_skip(context: ClusterReader) -> list[str]:
     """Return the id of the safety check for lost ZooKeeper data if that check would fail, and otherwise an empty
     list.
     """
@@ -61,7 +61,7 @@ def start_zookeeper(context: ClusterWriter, failure_advice: str) -> ClusterWrite
 
     `failure_advice` is shown to the user if the start fails.
     """
-    context = context.accepting(*_list_losses_to_accept(context))
+    context = context.accepting(*_list_checks_to_skip(context))
     directories = Step(Stage("directories", "ZooKeeper's directories", ()), _list_data_dir_resources)
     start_zookeeper_step = services.make_start_steps()[0]
     run_steps(context, [directories, start_zookeeper_step], failure_advice)

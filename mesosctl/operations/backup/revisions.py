@@ -49,5 +49,5 @@ def compute_current(recorded_json: bytes, files: Mapping[str, bytes]) -> dict[st
     return {name: recorded.get(name, Revision()).advance_to(content) for name, content in files.items()}
 
 
-def format_notes(revisions: Mapping[str, Revision]) -> bytes:
+def format_revisions(revisions: Mapping[str, Revision]) -> bytes:
     return json.dumps(revisions, indent=1).encode()

@@ -33,13 +33,13 @@ from mesosctl import __version__
 from mesosctl.errors import RefusedError
 from mesosctl.model import Secret
 
-FORMAT = 1
+FORMAT_WITHOUT_STREAMS = 1
 """The format of a file without streams."""
-WITH_STREAMS = 2
+FORMAT_WITH_STREAMS = 2
 """The format of a file with streams."""
 MAGIC = b"mesosctl-backup "
 MAX_HEAD_BYTES = 4096
-COST = 2**17
+SCRYPT_COST = 2**17
 """Cost factor of scrypt: each guess at a passphrase takes about half a second and 128 MB."""
 CONTENT_NONCE = bytes(12)
 """The nonce of the content. The nonces of frames are never all zeros."""
@@ -86,7 +86,7 @@ class Writer:
         self._passphrase = passphrase
         self._stream_count = 0
 
-        format = WITH_STREAMS if has_streams else FORMAT
+        format = FORMAT_WITH_STREAMS if has_streams else FORMAT_WITHOUT_STREAMS
         head = Head(format=format, release=__version__, size=len(content) + TAG_BYTES, salt=salt, check=check)
         head_line = MAGIC + msgspec.json.encode(head) + b"\n"
         file.write(head_line + self._cipher.encrypt(CONTENT_NONCE, content, head_line))
@@ -182,7 +182,7 @@ def read(path: Path) -> bytes:
         while len(content) < head.size and (piece := file.read(min(MAX_FRAME_BYTES, head.size - len(content)))):
             content += piece
         # A file in format 1 must end here. Read any further bytes, so that the size check notices them.
-        if head.format == FORMAT:
+        if head.format == FORMAT_WITHOUT_STREAMS:
             content += file.read()
 
     if len(content) != head.size:
@@ -248,9 +248,10 @@ def _parse_head(data: bytes, path: Path) -> tuple[bytes, Head]:
         if not line.startswith(MAGIC):
             raise ValueError
         version = msgspec.json.decode(text, type=Version)
-        if version.format not in (FORMAT, WITH_STREAMS):
+        if version.format not in (FORMAT_WITHOUT_STREAMS, FORMAT_WITH_STREAMS):
             raise RefusedError(
-                f"the file is in format {version.format}; this mesosctl knows formats {FORMAT} and {WITH_STREAMS}",
+                f"the file is in format {version.format}; "
+                f"this mesosctl knows formats {FORMAT_WITHOUT_STREAMS} and {FORMAT_WITH_STREAMS}",
                 where=str(path),
                 fix=f"install mesosctl {version.release or 'of the release that wrote it'}, or a newer one",
             )
@@ -268,6 +269,6 @@ def _derive_keys(passphrase: Secret, salt: bytes) -> tuple[bytes, bytes]:
     """Return the encryption key, and the HMAC that tells whether the passphrase is right."""
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-    derived = Scrypt(salt=salt, length=64, n=COST, r=8, p=1).derive(passphrase.reveal().encode())
+    derived = Scrypt(salt=salt, length=64, n=SCRYPT_COST, r=8, p=1).derive(passphrase.reveal().encode())
     encryption_key, check_key = derived[:32], derived[32:]
     return encryption_key, hmac.digest(check_key, salt, "sha256")

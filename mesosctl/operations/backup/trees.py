@@ -70,7 +70,7 @@ SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenanc
 
 
 @dataclass(frozen=True, slots=True)
-class Lost:
+class RestoreLosses:
     """What a restore would lose: the apps, jobs and settings that the backup lacks, or has in another version."""
 
     apps: tuple[str, ...]
@@ -232,7 +232,7 @@ def find_interrupted_restore(data: Data) -> list[str] | None:
     return None
 
 
-def find_losses(present: Data, backup: Data) -> Lost:
+def find_losses(present: Data, backup: Data) -> RestoreLosses:
     """Return what the cluster has now, and would lose if the backup were restored.
 
     A restore keeps the secrets that the backup lacks. So a secret is lost only if the backup has a different value for
@@ -250,7 +250,7 @@ def find_losses(present: Data, backup: Data) -> Lost:
     for name, value in sorted(list_secrets(present).items()):
         if name in backup_secrets and backup_secrets[name] != value:
             lost_settings.append(f"secret {name}")
-    return Lost(tuple(lost_apps), tuple(lost_settings))
+    return RestoreLosses(tuple(lost_apps), tuple(lost_settings))
 
 
 def list_other_trees(data: Data) -> list[str]:
@@ -391,7 +391,9 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
 
     nodes = {}
     for path, node in backup.mesos.items():
-        maintenance_has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
+        maintenance_has_ended = _is_down_for_maintenance(path, node) and not _is_down_for_maintenance(
+            path, present.mesos.get(path)
+        )
         if not _parse_key(path).startswith((AGENT, RESTRICTION)) and not maintenance_has_ended:
             nodes[path] = node
 
@@ -403,7 +405,7 @@ def build_master_nodes(backup: Data, present: Data) -> Nodes:
     return nodes
 
 
-def _is_down(path: str, node: Znode | None) -> bool:
+def _is_down_for_maintenance(path: str, node: Znode | None) -> bool:
     """Return whether a node records that a machine is down for maintenance. Agents on such a machine cannot
     register.
     """

@@ -87,7 +87,7 @@ class BundleSource:
         self._path = path
         self._other_systems: dict[str, TargetSystem] = {}
         """The systems of the hosts that this bundle has no packages for."""
-        self._need_mirror: set[str] = set()
+        self._hosts_needing_mirror: set[str] = set()
         """The hosts whose system mesosctl cannot make bundles for. They need a mirror of their repositories instead."""
         self._has_conflicts = False
         """Whether the bundle's packages conflict with the installed packages on some host."""
@@ -148,7 +148,7 @@ class BundleSource:
         self.needs = {}
         self.problems = {}
         self._other_systems = {}
-        self._need_mirror = set()
+        self._hosts_needing_mirror = set()
         self._has_conflicts = False
 
         installs_software = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
@@ -175,7 +175,7 @@ class BundleSource:
             if not system or system.manager != actual_system.manager:
                 if not requirements.is_supported(actual_system):
                     self.problems[host.name] = [f"there are no bundles for {actual_system.name}"]
-                    self._need_mirror.add(host.name)
+                    self._hosts_needing_mirror.add(host.name)
                     return
                 self._other_systems[actual_system.name] = actual_system
                 bundle_systems = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
@@ -210,7 +210,7 @@ class BundleSource:
             return result
         [host] = result.hosts
         if problems := self.problems.get(host):
-            fix = MIRROR_ADVICE if host in self._need_mirror else "make another bundle: mesosctl bundle create"
+            fix = MIRROR_ADVICE if host in self._hosts_needing_mirror else "make another bundle: mesosctl bundle create"
             return replace(
                 result,
                 severity=Severity.ERROR,
@@ -308,7 +308,7 @@ class BundleSource:
         message = "\n".join(
             ["the bundle does not match the hosts; nothing was changed:", *(f"  - {problem}" for problem in problems)]
         )
-        if self._need_mirror:
+        if self._hosts_needing_mirror:
             return RefusedError(message, where=str(self._path), fix=MIRROR_ADVICE)
 
         # The new bundle should have everything in this bundle, plus the missing systems.

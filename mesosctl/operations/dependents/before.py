@@ -287,12 +287,15 @@ def _find_relabelled_agents_withdrawal(context: ClusterReader, cluster: Cluster)
 
     # These imports are local, because most operations do not need the API clients.
     from mesosctl.clients.master import parse_agent
-    from mesosctl.clients.placement import matches
+    from mesosctl.clients.placement import satisfies_constraints
 
     agents = [(parse_agent(before), parse_agent(after)) for before, after in changed.values()]
 
     def loses_an_agent(dependent: Dependent) -> bool:
-        return any(matches(dependent.definition, old) and not matches(dependent.definition, new) for old, new in agents)
+        return any(
+            satisfies_constraints(dependent.definition, old) and not satisfies_constraints(dependent.definition, new)
+            for old, new in agents
+        )
 
     where = f"{'one or more of ' if len(changed) > 1 else ''}{host_list(list(changed), 60)}"
     yield Withdrawal(
@@ -383,7 +386,7 @@ def _find_announced_withdrawals(cluster: Cluster, impact: Impact) -> Iterator[Wi
 def _find_ca_withdrawal(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
     """Yield a withdrawal if the operation replaces the CA that signs the certificates of the ingress's domains."""
     domains = cluster.settings(Ingress).domains
-    if not (impact.replaces_authority and domains and cluster.with_role(Role.INGRESS)):
+    if not (impact.replaces_ca and domains and cluster.with_role(Role.INGRESS)):
         return
 
     yield Withdrawal(

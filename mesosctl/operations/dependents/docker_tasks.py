@@ -59,7 +59,7 @@ def restart_and_wait(
             recovering[:] = _find_recovering_apps(before, _decode_docker_apps(current), killed_tasks)
         return not recovering
 
-    with run.waiting(host, f"new tasks of {list_some(recovering, 'apps')}"):
+    with run.show_waiting(host, f"new tasks of {list_some(recovering, 'apps')}"):
         if wait_until(have_recovered, timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS):
             return None
     return _make_failure(

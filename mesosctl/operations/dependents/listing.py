@@ -42,7 +42,7 @@ class Listing:
     jobs: Sequence[Json] = ()
 
 
-def has_run(context: ClusterReader) -> bool:
+def was_marathon_ever_started(context: ClusterReader) -> bool:
     """Whether the gathered facts show that the cluster's Marathon was ever started.
 
     If no Marathon host has reported facts, a started service on any other host counts as evidence.
@@ -76,7 +76,7 @@ def select_marathon_hosts(context: ClusterReader, *, without: Collection[str]) -
 def fetch_from_running(context: ClusterReader, *, without: Collection[str], with_jobs: bool = False) -> Listing | None:
     """Fetch the listing like `fetch_listing`, but skip the hosts whose facts show that Marathon is stopped."""
     facts = context.facts
-    hosts = select_marathon_hosts(context, without=without) if has_run(context) else []
+    hosts = select_marathon_hosts(context, without=without) if was_marathon_ever_started(context) else []
     candidates = [host for host in hosts if host.name not in facts or may_run(facts[host.name], MARATHON)]
     return fetch_listing(context, candidates, with_jobs=with_jobs)
 

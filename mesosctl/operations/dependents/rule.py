@@ -28,7 +28,8 @@ class Dependents:
     impact: Impact
     """The operation's own description of its effect on apps.
 
-    Its `is_watched` is False if the apps cannot be checked afterwards, for example because Marathon will be stopped.
+    Its `checks_apps_afterwards` is False if the apps cannot be checked afterwards, for example because Marathon will be
+    stopped.
     """
     lost: Collection[str]
     """The names of the hosts that the operator has given up as lost. They must not be contacted."""
@@ -36,8 +37,8 @@ class Dependents:
     """A line for each thing that apps or jobs will lose, to be shown with the plan. `check` fills this list."""
     _listing: Listing | None = field(default=None, init=False)
     """Marathon's apps before the first change, or None if Marathon has not been asked or did not answer."""
-    _is_asked: bool = field(default=False, init=False)
-    _named: set[str] = field(default_factory=set, init=False)
+    _has_asked_marathon: bool = field(default=False, init=False)
+    _ids_with_losses: set[str] = field(default_factory=set, init=False)
     """The ids of the apps, pods and jobs that `losses` lists. They need not work afterwards."""
 
     def check(self) -> None:
@@ -54,14 +55,14 @@ class Dependents:
         is_certain = any(withdrawal.is_certain for withdrawal in withdrawals)
         self._fetch_listing(with_jobs=is_certain)
         if self._listing is None:
-            if is_certain and listing.has_run(self.context):
+            if is_certain and listing.was_marathon_ever_started(self.context):
                 self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
             return
 
         losses = before.find_losses(withdrawals, self._listing)
         unannounced = (loss.to_refusal() for loss in losses if not loss.withdrawal.is_announced)
         refuse(unannounced, self.context.accepted)
-        self._named = {dependent.id for loss in losses for dependent in loss.dependents}
+        self._ids_with_losses = {dependent.id for loss in losses for dependent in loss.dependents}
         self.losses = list(map(str, losses))
 
     def note_working(self, *, afresh: bool) -> AppWatch | None:
@@ -70,13 +71,13 @@ class Dependents:
         Return a function for restarts that kill tasks. That function makes the restart, and then waits for the apps to
         recover. Return None if the apps cannot be checked afterwards, or if there are no apps.
         """
-        if not self.impact.is_watched:
+        if not self.impact.checks_apps_afterwards:
             return None
 
-        if afresh or not self._is_asked:
+        if afresh or not self._has_asked_marathon:
             self._fetch_listing(with_jobs=False)
         # Marathon has run in this cluster, but does not answer now.
-        is_silent = self._listing is None and listing.has_run(self.context)
+        is_silent = self._listing is None and listing.was_marathon_ever_started(self.context)
         if is_silent:
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
 
@@ -90,7 +91,7 @@ class Dependents:
         rewritten the inventory, `edited_cluster` is the cluster that the new inventory declares.
         """
         context, earlier = self.context, self._listing
-        if not self.impact.is_watched:
+        if not self.impact.checks_apps_afterwards:
             return
         if not earlier or not (earlier.apps or earlier.pods):
             return
@@ -99,7 +100,7 @@ class Dependents:
         from mesosctl.operations.dependents import after
 
         expected = after.select_working_apps(
-            context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost
+            context, earlier, named={*self._ids_with_losses, *self.impact.interrupted}, lost=self.lost
         )
         if edited_cluster:
             context = context.with_cluster(edited_cluster)
@@ -121,4 +122,4 @@ class Dependents:
 
     def _fetch_listing(self, *, with_jobs: bool) -> None:
         self._listing = listing.fetch_from_running(self.context, without=self.lost, with_jobs=with_jobs)
-        self._is_asked = True
+        self._has_asked_marathon = True

@@ -63,7 +63,7 @@ class Uses:
         routes = {route.index: route for route in self._list_routes()}
         for url in served:
             if route := routes.get(url.port_index):
-                loses_port = not url.host_name and route.port and not ingress.allows(route.port)
+                loses_port = not url.host_name and route.port and not ingress.allows_service_port(route.port)
                 if loses_port or not ingress.serves(route):
                     return True
         return False

@@ -151,7 +151,7 @@ class FinishDeparture(Operation[Update, Outcome]):
     """Accept an inventory in which all hosts but a single server have been deleted."""
 
     def plan(self, context: ClusterReader) -> Update:
-        plan = plan_steps(context, workflow.steps_for(context.limit), "Make these changes?")
+        plan = plan_steps(context, workflow.build_bootstrap_steps(context.limit), "Make these changes?")
         return Update(**plan.fields())
 
     def preview(self, plan: Update, context: ClusterReader) -> Update:
@@ -191,7 +191,7 @@ def plan_departure(
     remaining_context = context.with_inventory(text)
     plan = Departure(
         question=f"Remove {host.name}?",
-        changes=[PlannedRun(remaining_context, workflow.steps_for(remaining_context.limit))],
+        changes=[PlannedRun(remaining_context, workflow.build_bootstrap_steps(remaining_context.limit))],
         host=host,
         force=force,
         inventory=text,
@@ -233,7 +233,7 @@ def dry_run_inventory(context: ClusterReader) -> Report:
 
     A host that does not answer causes no error here. That failure is handled when the inventory is really applied.
     """
-    report = context.dry_run_steps(workflow.steps_for(context.limit), diff=True)
+    report = context.dry_run_steps(workflow.build_bootstrap_steps(context.limit), diff=True)
     if report.interrupted:
         raise KeyboardInterrupt
     return report
@@ -245,7 +245,7 @@ def plan_implicit_upgrade(context: ClusterReader, dry_run: Report | None) -> Imp
     The plan announces such a change, but does not refuse it. A refusal would tell the operator to run `mesosctl
     upgrade` first, and that command may itself be refused until a lost server has been replaced.
     """
-    if not implicit.is_possible(context):
+    if not implicit.may_be_due(context):
         return None
     return implicit.plan_upgrade(context, dry_run or dry_run_inventory(context), use_canary=False)
 
@@ -363,7 +363,7 @@ def _leave_ensemble(context: ClusterWriter, leaving: Host) -> None:
         host_without_zookeeper if host.name == host_without_zookeeper.name else host for host in context.cluster.hosts
     )
     without_server = context.with_cluster(replace(context.cluster, hosts=hosts))
-    raise_if_failed(without_server.apply_steps(workflow.ensemble_steps()), RETRY_ADVICE)
+    raise_if_failed(without_server.apply_steps(workflow.build_zookeeper_steps()), RETRY_ADVICE)
 
 
 def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume]) -> None:
@@ -390,7 +390,9 @@ def _clean_up_host(context: ClusterWriter, host: Host, kept: Sequence[KeptVolume
 
 def update_other_hosts(context: ClusterWriter, name: str) -> None:
     """Apply the inventory, which no longer lists the host `name`, and delete that host's departure marker."""
-    raise_if_failed(context.apply_steps(workflow.steps_for(context.limit), release_locks=True), RETRY_ADVICE)
+    raise_if_failed(
+        context.apply_steps(workflow.build_bootstrap_steps(context.limit), release_locks=True), RETRY_ADVICE
+    )
     get_departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 

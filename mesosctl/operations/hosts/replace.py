@@ -15,9 +15,9 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.gateways import forwarded_name
 from mesosctl.inventory.initial import GivenHost, parse_given_hosts
-from mesosctl.inventory.lists import name_of
+from mesosctl.inventory.lists import derive_host_name
 from mesosctl.model import Cluster, Host, Role, Ssh, learned
-from mesosctl.model.known_hosts import known_name
+from mesosctl.model.known_hosts import format_known_hosts_name
 from mesosctl.operations import workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import ClusterReader, ClusterWriter, raise_if_failed
@@ -94,7 +94,7 @@ class Replace(Operation[Succession, Outcome]):
         )
 
         question = f"Replace {old.name} by {new.name}?"
-        changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
+        changes = [PlannedRun(joined, workflow.build_bootstrap_steps(joined.limit)), *departure.changes]
         return Succession(
             question=question, changes=changes, new=new, host_keys=host_keys, inventory=text, departure=departure
         )
@@ -116,14 +116,14 @@ class Replace(Operation[Succession, Outcome]):
         joined.lock_hosts([plan.new], self._select_resolving_servers(joined))
         joined = joined.with_resolved_cluster()
         if plan.host_keys:
-            joined.check_steps(workflow.steps_for(joined.limit))
+            joined.check_steps(workflow.build_bootstrap_steps(joined.limit))
 
         if plan.departure.force:
             remove.abandon_lost_host(context, plan.departure)
             return Outcome()
 
         joined = remove.write_inventory(context, old.name, plan.inventory)
-        raise_if_failed(joined.apply_steps(workflow.steps_for(joined.limit)), remove.RETRY_ADVICE)
+        raise_if_failed(joined.apply_steps(workflow.build_bootstrap_steps(joined.limit)), remove.RETRY_ADVICE)
 
         # Plan the departure again, now that the new host has joined. The new plan must not lose more tasks or volumes
         # than the plan that the operator has confirmed.
@@ -188,11 +188,11 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
     very replacement, by an interrupted run or by the operator. `was_swapped` means that the inventory file no longer
     lists the `old` host.
     """
-    # An inventory has one of two forms. It lists the hosts' addresses by role (`has_lists`), or it gives each host a
-    # name and settings.
-    [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_lists)
+    # An inventory has one of two forms. It lists the hosts' addresses by role (`has_role_lists`), or it gives each host
+    # a name and settings.
+    [target] = parse_given_hosts([text], are_named_after_address=cluster.origins.has_role_lists)
     has_custom_login = (target.user, target.port) != (Ssh().user, Ssh().port)
-    if has_custom_login and not cluster.origins.has_lists:
+    if has_custom_login and not cluster.origins.has_role_lists:
         raise UsageError(
             "the new host uses the SSH login of the old one",
             fix=f"specify only NAME=ADDRESS; or add the host to the inventory, bootstrap, and then remove {old}",
@@ -202,7 +202,7 @@ def _parse_new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool)
     destinations = {host.name: get_ssh_destination(host) for host in cluster.hosts}
     ports_at_address = {name: ssh.port for name, (address, ssh) in destinations.items() if address == target.address}
     is_forwarded = target.port != Ssh().port and bool(ports_at_address or is_loopback(target.address))
-    if is_forwarded and target.name == name_of(target.address):
+    if is_forwarded and target.name == derive_host_name(target.address):
         target = target._replace(name=forwarded_name(target.address, target.port))
 
     if is_forwarded:
@@ -245,7 +245,9 @@ def _make_changed_key_error(cluster: Cluster, result: HostKeyScan) -> MesosctlEr
     if result.pinned or not result.stored:
         return MesosctlError(what, where=result.host, fix=f"check that key, and host_keys in {cluster.path.name}")
     known = result.stored[0]
-    forget_command = shlex.join(["ssh-keygen", "-R", known_name(result.address, result.port), "-f", known.file])
+    forget_command = shlex.join(
+        ["ssh-keygen", "-R", format_known_hosts_name(result.address, result.port), "-f", known.file]
+    )
     return MesosctlError(
         f"its SSH host key has changed: it presents {result.key.fingerprint}, but {known.source} has another",
         where=result.host,

@@ -44,7 +44,7 @@ class StopCluster(Operation[StopPlan, Outcome]):
 
     def impact(self, plan: StopPlan, context: ClusterReader) -> Impact:
         # Marathon may be stopped afterwards, so the apps cannot be checked.
-        return Impact(is_watched=False)
+        return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: StopPlan, context: ClusterWriter) -> Outcome:
         return Outcome(report=context.apply_steps(plan.steps, diff=context.diff, release_locks=True))

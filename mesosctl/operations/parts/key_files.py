@@ -81,7 +81,7 @@ def choose_keys_for_run(cluster: Cluster, facts: Mapping[str, Facts], *, store: 
         if keys.node_private:
             return keys
         # No master has supplied the nodes' key, so each host keeps its present copy.
-        return replace(keys, node_public="", leaves_node_key=True)
+        return replace(keys, node_public="", keeps_present_node_key=True)
 
     if store:
         keys = ensure_keys(cluster)
@@ -326,7 +326,7 @@ def _ensure_key_pair(path: Path, cluster_name: str) -> None:
     is_operator_key = path.name.startswith(ClusterState(path.parent).operator_key.name)
     if is_operator_key:
         # Hosts have the keys of several operators, so the comment tells whose key this is.
-        line = f"{line.strip()} {lock.owner()}\n"
+        line = f"{line.strip()} {lock.describe_operator()}\n"
     if not _public_path(path).exists() or _public_path(path).read_text(encoding="utf-8") != line:
         write_private(_public_path(path), line)
 

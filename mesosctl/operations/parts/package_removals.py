@@ -21,7 +21,7 @@ from mesosctl.facts import Facts, PackageFacts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.resources.types import Packages, Resource
 
 SOFTWARE = tasks.get_stage("packages")
@@ -70,7 +70,7 @@ def predict_side_effects(host: Host, packages: Sequence[Packages], execute: Exec
     body = render_script(
         "operations/parts/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)}
     )
-    execute(assemble([TELL, body], nonce=nonce, write=False), answer.add_line)
+    execute(assemble_program([TELL, body], nonce=nonce, write=False), answer.add_line)
     if not answer.complete:
         raise make_connection_lost_error(host.name)
     return parse_answer(answer)

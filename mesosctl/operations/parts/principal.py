@@ -35,7 +35,7 @@ AUTO_START_FILE = "/run/mesosctl-agent-away"
 """The file that exists on an agent's host while that automatic start is pending."""
 
 
-def is_due(run: ApplyingRun, cluster: Cluster) -> bool:
+def needs_change(run: ApplyingRun, cluster: Cluster) -> bool:
     """Whether the principal has to be changed.
 
     That is the case if Marathon has run with a principal that differs from the inventory's, or if the leading master

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
-from mesosctl.model.private_files import keep_copy, lock_state_folder, write_private
+from mesosctl.model.private_files import back_up_file, lock_state_folder, write_private
 from mesosctl.model.secret_keys import SecretKeys, format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState
 
@@ -49,7 +49,7 @@ def store_secret_keys(state: ClusterState, keys: SecretKeys, *, create: bool = F
         merged = merge_keys(stored, keys) or (_generate_key(),)
         # Keep a copy of a damaged file, since rewriting it drops whatever could not be parsed.
         if state.secret_keys.exists() and state.secret_keys.read_bytes() != format_keys(stored).encode():
-            keep_copy(state.secret_keys, DAMAGED_COPY_SUFFIX)
+            back_up_file(state.secret_keys, DAMAGED_COPY_SUFFIX)
         write_private(state.secret_keys, format_keys(merged))
     return merged
 

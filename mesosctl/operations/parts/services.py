@@ -20,7 +20,7 @@ from mesosctl.resources.types import Command, File, Resource, Service
 from mesosctl.tasks import Effect
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.safety_checks.claims import unit_paths
+from mesosctl.tasks.safety_checks.claims import list_unit_paths
 from mesosctl.templates.filters import sh
 
 
@@ -77,7 +77,7 @@ def find_not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
         foreign.add("zookeeper")
 
     not_enabled = (item.name for item in declared if isinstance(item, Service) and item.name not in facts.enabled)
-    return [name for name in not_enabled if name in foreign or unwritten.intersection(unit_paths(name))]
+    return [name for name in not_enabled if name in foreign or unwritten.intersection(list_unit_paths(name))]
 
 
 def make_restart_step(component: Component, restart_id: str) -> Step:

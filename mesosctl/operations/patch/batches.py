@@ -83,7 +83,7 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
         turn = replace(planned, moves=occupancy.plan_drain(planned.host))
         if not batch or _may_join(turn, batch):
             batch.append(turn)
-        if len(batch) == size or _goes_alone(batch[0]):
+        if len(batch) == size or _needs_own_batch(batch[0]):
             break
 
     # Halve the batch until the apps can bear the drain of all its agents.
@@ -92,7 +92,7 @@ def choose_next_batch(pending: Sequence[Turn], size: int, occupancy: Occupancy) 
     return batch
 
 
-def _goes_alone(turn: Turn) -> bool:
+def _needs_own_batch(turn: Turn) -> bool:
     """Whether the host must have a batch to itself.
 
     A "server" needs its own batch. That is a host with any role besides the agent, such as the load balancer, and only
@@ -110,7 +110,7 @@ def _may_join(turn: Turn, batch: Sequence[Turn]) -> bool:
     """
     first = batch[0].needs
     return (
-        not _goes_alone(turn)
+        not _needs_own_batch(turn)
         and not (_may_hold_data(turn) and any(map(_may_hold_data, batch)))
         and turn.needs.restarts_containers == first.restarts_containers
         and bool(turn.needs.drained_by) == bool(first.drained_by)
@@ -124,4 +124,4 @@ def _may_hold_data(turn: Turn) -> bool:
     tasks are unknown. Two such hosts never share a batch, because they may have replicas of one database, even in
     different apps.
     """
-    return turn.moves is None or bool(turn.down or turn.moves.others)
+    return turn.moves is None or bool(turn.apps_losing_pinned_instances or turn.moves.others)

@@ -26,7 +26,7 @@ class Turn:
     """What a drain would do. None if the host has no registered agent."""
 
     @property
-    def down(self) -> list[str]:
+    def apps_losing_pinned_instances(self) -> list[str]:
         """The apps and pods that lose an instance during the reboot, because it cannot run on any other host."""
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
@@ -72,7 +72,13 @@ def order_turns(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> li
     def risk(turn: Turn) -> tuple[bool, bool, int, bool, bool]:
         is_interrupted = bool(turn.needs.drained_by)
         leaderships = _count_leaderships(statuses.get(turn.host.name))
-        return not is_interrupted, not turn.needs.updates, leaderships, bool(turn.down), is_server(turn.host)
+        return (
+            not is_interrupted,
+            not turn.needs.updates,
+            leaderships,
+            bool(turn.apps_losing_pinned_instances),
+            is_server(turn.host),
+        )
 
     if not turns:
         return []

@@ -62,7 +62,7 @@ def wait_until_working(context: ClusterReader, hosts: Sequence[Host], timeout: f
         with context.on(*hosts).open_run() as run:
             current = status.gather_status(run)
         broken[:] = [host.host for host in current.hosts if not status.is_host_working(host)]
-        return None if broken or current.trouble else current
+        return None if broken or current.has_component_trouble else current
 
     if working := wait_until(status_if_working, timeout=timeout, interval=POLL):
         return working
@@ -118,7 +118,7 @@ class Batch:
         self._wait_for_apps(ready_before)
         return [turn.host.name for turn in rebooting]
 
-    def _gather_needs(self, hosts: Sequence[Host], *, of_all: bool = True) -> dict[str, needs.Needs]:
+    def _gather_needs(self, hosts: Sequence[Host], *, require_all_answers: bool = True) -> dict[str, needs.Needs]:
         """Ask the hosts whether they need a reboot or are drained, and return the answers by host name.
 
         With `require_all_answers`, a host that cannot be reached raises MesosctlError. Otherwise that host is missing
@@ -126,7 +126,7 @@ class Batch:
         """
         with self.context.on(*hosts).open_run() as run:
             answers = needs.gather_needs(run, self.context.facts, with_updates=False)
-        if of_all:
+        if require_all_answers:
             raise_if_failed(run.report, FAILURE_ADVICE)
         return answers
 
@@ -194,7 +194,7 @@ class Batch:
         away = list(hosts)
 
         def are_back() -> bool:
-            answers = self._gather_needs(away, of_all=False)
+            answers = self._gather_needs(away, require_all_answers=False)
             away[:] = [host for host in away if host.name not in answers or answers[host.name].is_requested]
             return not away
 

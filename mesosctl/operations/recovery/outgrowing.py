@@ -29,7 +29,7 @@ from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.problems import Problem
 from mesosctl.shared.marathon_model import App, Pod, RunSpec
 from mesosctl.shared.marathon_model.admission import Setup, admit
-from mesosctl.shared.marathon_model.apache_mesos import Effect, Site, find_differences
+from mesosctl.shared.marathon_model.apache_mesos import ClusterFeatures, Effect, find_differences
 from mesosctl.shared.marathon_model.errors import ValidationError, Violation
 from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
 from mesosctl.shared.marathon_model.output import app_json, pod_json
@@ -68,7 +68,7 @@ class Difference:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Arrival:
+class AdaptedBackup:
     """The adapted backup, and what will work differently in the new cluster."""
 
     data: Data
@@ -123,7 +123,7 @@ def require_empty(cluster: Cluster, present: Data) -> None:
         )
 
 
-def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
+def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> AdaptedBackup:
     """Return the backup as it will be restored into this cluster, and what will work differently.
 
     `saved` has the volumes whose data is in the backup. Raises RefusedError if the cluster's Marathon cannot use the
@@ -147,7 +147,7 @@ def adapt_backup(cluster: Cluster, backup: Data, saved: Collection[SavedVolume],
     # None removes the record of the event subscribers.
     changes = {**_deactivate_jobs(records), **_scale_to_zero(records, suspended), trees.SUBSCRIBERS: None}
 
-    return Arrival(
+    return AdaptedBackup(
         data=Data(mesos={}, marathon=trees.with_records(backup, changes)),
         lost_features=[
             *_group_findings([*obstacles, *findings[Effect.LOSS]]),
@@ -233,10 +233,10 @@ def _find_differences(
     return findings
 
 
-def _describe_site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> Site:
+def _describe_site(cluster: Cluster, agents: Sequence[Mapping[str, str]]) -> ClusterFeatures:
     """Return the properties of the new cluster that decide what works there. `agents` has each agent's flags."""
     isolators = (flags.get("isolation", "") for flags in agents)
-    return Site(
+    return ClusterFeatures(
         runs_docker=any("docker" in flags.get("containerizers", "") for flags in agents),
         provisions_images=any("image_providers" in flags for flags in agents),
         limits_memory=all("cgroups/mem" in names or "cgroups/all" in names for names in isolators),

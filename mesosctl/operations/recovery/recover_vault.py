@@ -21,9 +21,18 @@ from datetime import UTC, datetime
 from mesosctl.engine.probe import ask
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Role
-from mesosctl.model.private_files import keep_copy, lock_state_folder
+from mesosctl.model.private_files import back_up_file, lock_state_folder
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, parse_authorities
+from mesosctl.model.vault import (
+    AGENT,
+    SEED,
+    Generation,
+    HostCertificate,
+    Identity,
+    Vault,
+    agent_principal,
+    parse_authorities,
+)
 from mesosctl.operations import workflow
 from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
@@ -60,7 +69,7 @@ class RecoveryPlan(Plan):
     """The hosts that have older secrets than this machine. Set only if there is nothing to recover."""
 
 
-class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
+class RecoverSecrets(Operation[RecoveryPlan, secure.SecureOutcome]):
     """Rebuilds the vault from the hosts' files, and then rotates it.
 
     With `pause`, the rotation stops while both the old and the new CA are valid.
@@ -106,7 +115,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         if not unreachable:
             # Skip the safety checks against changing the credentials of frameworks and of ZooKeeper.
             rotating = context.accepting(secure.FRAMEWORK_AUTHENTICATION_CHECK, "zookeeper-login")
-            plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
+            plan = replace(plan, changes=[PlannedRun(rotating, workflow.build_bootstrap_steps(context.limit))])
         # If only an ordinary rotation is unfinished, nothing has to be read from the hosts.
         if usable and usable is stored and not usable.is_recovering:
             return plan
@@ -120,17 +129,17 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
     def impact(self, plan: RecoveryPlan, context: ClusterReader) -> Impact:
         if plan.unreachable:
             return Impact()
-        replaces_authority = secure.uses_old_authority(plan.recovered or context.cluster.vault)
-        return Impact(applies=context.cluster, replaces_authority=replaces_authority)
+        replaces_ca = secure.uses_old_authority(plan.recovered or context.cluster.vault)
+        return Impact(applies=context.cluster, replaces_ca=replaces_ca)
 
-    def apply(self, plan: RecoveryPlan, context: ClusterWriter) -> secure.Rotated:
+    def apply(self, plan: RecoveryPlan, context: ClusterWriter) -> secure.SecureOutcome:
         """Store the recovered vault, and finish the rotation. Raises MesosctlError if a host is unreachable."""
         if plan.recovered:
             state = ClusterState(context.cluster.state_dir)
             context.record_change("certificates and passwords")
             with lock_state_folder(state):
                 if plan.replaces:
-                    keep_copy(state.secrets, REPLACED_VAULT_SUFFIX)
+                    back_up_file(state.secrets, REPLACED_VAULT_SUFFIX)
                 vault.write(state, plan.recovered)
 
         if plan.unreachable:
@@ -168,7 +177,7 @@ def add_host_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> V
     """Return the vault with the hosts' present certificates added. They stay in use until all hosts trust the new
     CA.
     """
-    hosts: dict[str, Certified] = {}
+    hosts: dict[str, HostCertificate] = {}
     for name, host_files in files.items():
         if certified := _read_certificate(host_files, recovered):
             # The certificate of a ZooKeeper, master or Marathon host is also valid for TLS clients, and is stored under
@@ -218,7 +227,7 @@ def _parse_generations(
     return tuple(generations)
 
 
-def _read_certificate(files: HostFiles, recovered: Vault) -> Certified | None:
+def _read_certificate(files: HostFiles, recovered: Vault) -> HostCertificate | None:
     """Return a host's certificate and key. Return None if they do not match, or if no CA of the vault issued them."""
     pem = (files["certificate.pem"] + files["key.pem"]) or files[KEYSTORE]
     return certificates.adopt_certificate(held.parse_identity(pem), recovered.trusted)

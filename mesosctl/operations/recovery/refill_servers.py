@@ -104,7 +104,7 @@ class RefillServers(Operation[Refill, Outcome]):
     def impact(self, plan: Refill, context: ClusterReader) -> Impact:
         # The apps are not checked afterwards: Marathon cannot answer without a quorum, and this operation touches no
         # task.
-        return Impact(is_watched=False)
+        return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: Refill, context: ClusterWriter) -> Outcome:
         """Stop the empty servers, install those that a quorum needs, and start them together with the survivors."""

@@ -26,7 +26,7 @@ from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability, MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
-from mesosctl.model.vault import OBTAIN
+from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE
 from mesosctl.operations.agents.drain import find_drained_hosts
 from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, recovery_steps, saved_apps, secret_keys, trees, znodes
@@ -82,7 +82,7 @@ class RestorePlan(Plan):
 
     These are the trees that are in the backup, but missing from the cluster.
     """
-    lost: trees.Lost
+    lost: trees.RestoreLosses
     """The apps and settings that the backup lacks, or has in another version."""
     empty_volumes: Sequence[str]
     """The apps that will start with an empty volume, because no agent of this cluster has their old volume."""
@@ -101,7 +101,7 @@ class RestorePlan(Plan):
 
     The other volumes in the backup still exist in the cluster, and keep their newer data.
     """
-    only_fills: bool = False
+    only_volumes_remain: bool = False
     """Whether an interrupted restore has already written the state, so that only the volumes remain to be filled."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """The hosts of each app's restored instances, by app id."""
@@ -116,7 +116,7 @@ class RestorePlan(Plan):
 
     This applies only to agents without a trash.
     """
-    arrival: outgrowing.Arrival | None = None
+    migration: outgrowing.AdaptedBackup | None = None
     """The backup as adapted for another Mesos, or None if the cluster needs no such adaptation."""
 
     def trash_keeps_replaced(self, app: str) -> bool:
@@ -202,13 +202,13 @@ class Restore(Operation[RestorePlan, Restored]):
         # writing. Otherwise it is None.
         interrupted_trees = trees.find_interrupted_restore(present)
         question = f"Restore this into {context.cluster.name}?"
-        arrival = self._adapt_if_outgrowing(context)
-        backup = self._select_data(arrival)
+        migration = self._adapt_if_outgrowing(context)
+        backup = self._select_data(migration)
 
         # An earlier restore may have written the state, and been interrupted while it filled the volumes. In that case,
         # only the filling remains.
         if interrupted_trees is None and (unfilled := self._select_unfilled(present)):
-            no_losses = trees.Lost((), ())
+            no_losses = trees.RestoreLosses((), ())
             return RestorePlan(
                 question=question,
                 resumed=True,
@@ -217,12 +217,12 @@ class Restore(Operation[RestorePlan, Restored]):
                 empty_volumes=[],
                 filled=unfilled,
                 fills=self._plan_fills(context.cluster, present),
-                only_fills=True,
+                only_volumes_remain=True,
                 places=instances.list_hosts_by_app(present),
-                arrival=arrival,
+                migration=migration,
             )
 
-        if arrival and interrupted_trees is None:
+        if migration and interrupted_trees is None:
             outgrowing.require_empty(context.cluster, present)
 
         workloads = orphaned_workloads.gather_workloads(context)
@@ -256,10 +256,10 @@ class Restore(Operation[RestorePlan, Restored]):
             fills=self._plan_fills(context.cluster, restored_data),
             places=instances.list_hosts_by_app(restored_data),
             previous=list(self._list_set_aside_paths(context.cluster, restored_data, workloads)),
-            arrival=arrival,
+            migration=migration,
         )
 
-    def _adapt_if_outgrowing(self, context: ClusterReader) -> outgrowing.Arrival | None:
+    def _adapt_if_outgrowing(self, context: ClusterReader) -> outgrowing.AdaptedBackup | None:
         """Return the backup adapted to another Mesos, or None if the cluster needs no such adaptation."""
         if not outgrowing.is_outgrowing(context.cluster, context.facts, self.data):
             return None
@@ -267,8 +267,8 @@ class Restore(Operation[RestorePlan, Restored]):
             context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins
         )
 
-    def _select_data(self, arrival: outgrowing.Arrival | None) -> Data:
-        return arrival.data if arrival else self.data
+    def _select_data(self, migration: outgrowing.AdaptedBackup | None) -> Data:
+        return migration.data if migration else self.data
 
     def _list_set_aside_paths(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
         """Yield the host and the path at which the old contents of each replaced volume will be set aside."""
@@ -333,7 +333,7 @@ class Restore(Operation[RestorePlan, Restored]):
             check_lost(plan, context.accepted, self.made, "nothing was restored")
 
         apps_with_empty_volume: Sequence[str] = ()
-        if plan.only_fills:
+        if plan.only_volumes_remain:
             run_steps(context, services.make_start_steps(), NOT_FILLED)
         else:
             apps_with_empty_volume = self._restore_state(plan, context)
@@ -348,7 +348,7 @@ class Restore(Operation[RestorePlan, Restored]):
         with context.apis() as apis:
             await_tasks(
                 apis.marathon,
-                trees.count_running_tasks(self._select_data(plan.arrival)),
+                trees.count_running_tasks(self._select_data(plan.migration)),
                 context.events.say,
                 drained=drained_by_app,
             )
@@ -362,7 +362,7 @@ class Restore(Operation[RestorePlan, Restored]):
         The masters are restored and started before Marathon's state is written. Writing that state requires knowing
         which tasks of the backup may still be running. That depends on the list of agents, which only the masters have.
         """
-        cluster, start_steps, backup = context.cluster, services.make_start_steps(), self._select_data(plan.arrival)
+        cluster, start_steps, backup = context.cluster, services.make_start_steps(), self._select_data(plan.migration)
         secret_keys.install(context, self.keys)
         run_steps(context, make_client_stop_steps(), NOT_STOPPED)
 
@@ -458,7 +458,7 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         raise MesosctlError(
             "the masters or Marathon log in to ZooKeeper with different credentials from this machine's; nothing "
             "was changed",
-            fix=f"correct zookeeper.credentials; with `secure: true`, {OBTAIN}",
+            fix=f"correct zookeeper.credentials; with `secure: true`, {OBTAIN_SECRETS_ADVICE}",
         )
 
 
@@ -485,8 +485,8 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
         text = f"the backup of {made} is partial, and these would start with empty volumes: {list_some(apps, 'in all')}"
         advice = "restore a complete backup, such as the FILE.kept-DATE-TIME that this one has replaced"
         losses.append(Problem(EMPTY_VOLUMES, (), text, advice, apps=tuple(apps), may_be_accepted=True))
-    if plan.arrival and not plan.only_fills:
-        losses += plan.arrival.find_refusals()
+    if plan.migration and not plan.only_volumes_remain:
+        losses += plan.migration.find_refusals()
     losses += plan.losses.find_refusals(f"the backup of {made} does not know of newer volumes")
 
     if refused := [loss for loss in losses if not accepted.covers(loss)]:

@@ -29,7 +29,7 @@ from mesosctl.operations.recovery import orphaned_workloads
 from mesosctl.operations.recovery.restore import check_login
 from mesosctl.operations.refusals import refuse
 
-AGAIN = "Run the same command again."
+RETRY_ADVICE = "Run the same command again."
 """The advice that is shown if a host fails."""
 
 
@@ -96,9 +96,9 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
 
     def apply(self, plan: FreshStart, context: ClusterWriter) -> Outcome:
         if plan.restarts:
-            run_steps(context, make_client_stop_steps(), AGAIN)
-            context = start_zookeeper(context, AGAIN)
-            run_steps(context, services.make_start_steps(), AGAIN)
+            run_steps(context, make_client_stop_steps(), RETRY_ADVICE)
+            context = start_zookeeper(context, RETRY_ADVICE)
+            run_steps(context, services.make_start_steps(), RETRY_ADVICE)
             # Store the abandoned ids last. Once they are stored, the data no longer counts as lost, and running the
             # command again skips the steps above. So those steps must be complete by then.
             context.record_change("the previous Marathon is abandoned")

@@ -73,7 +73,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 
     def plan(self, context: ClusterReader) -> BootstrapPlan:
         """Return a plan with one step for each stage. Only its dry run will show what those steps change."""
-        plan = plan_steps(context, workflow.steps_for(context.limit), "Make these changes?")
+        plan = plan_steps(context, workflow.build_bootstrap_steps(context.limit), "Make these changes?")
         return BootstrapPlan(**plan.fields(), lost_data=_find_loss_to_announce(context))
 
     def check(self, plan: BootstrapPlan, context: ClusterReader) -> None:
@@ -103,7 +103,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         plan = replace(plan, exposure=describe_exposure(context))
         _announce_side_effects(plan, context)
 
-        may_upgrade = _installs_software(context) and implicit.is_possible(context)
+        may_upgrade = _installs_software(context) and implicit.may_be_due(context)
         if not may_upgrade:
             return super().preview(plan, context)
 
@@ -182,7 +182,7 @@ def _refuse_configuration_ahead_of_upgrade(context: ClusterReader) -> None:
     The agents' present release may be unable to start with the new configuration.
     """
     only_configures = hooks.CONFIGURE in (context.limit.stages or ()) and not _installs_software(context)
-    if only_configures and implicit.is_possible(context):
+    if only_configures and implicit.may_be_due(context):
         refuse(agent_changes.find_refusals_before_upgrade(context), context.accepted)
 
 
@@ -192,14 +192,14 @@ def _refuse_edition_ahead_of_upgrade(context: ClusterReader) -> None:
     An edition is a numbered set of defaults for the inventory. Such a run would record the new edition, and leave the
     upgrade for later. A rollback of that upgrade could not undo the edition.
     """
-    is_limited = not context.is_whole or context.limit.stages is not None
+    is_limited = not context.selects_all_hosts or context.limit.stages is not None
     refusals = edition.check_before_upgrade(context.cluster, context.facts)
     if not (refusals and is_limited):
         return
 
-    # `implicit.is_possible` guesses from the facts whether an upgrade is due. That guess does not work if the software
+    # `implicit.may_be_due` guesses from the facts whether an upgrade is due. That guess does not work if the software
     # comes from an offline bundle (`context.source`), where only a dry run can tell.
-    if not context.source and implicit.is_possible(context.on(*context.cluster.hosts)):
+    if not context.source and implicit.may_be_due(context.on(*context.cluster.hosts)):
         refuse(refusals, context.accepted)
 
 

@@ -19,7 +19,7 @@ from mesosctl.inspection.proxy import proxy_trial
 from mesosctl.operations.context import ClusterReader
 from mesosctl.operations.parts import package_removals
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.workflow import steps_for
+from mesosctl.operations.workflow import build_bootstrap_steps
 from mesosctl.problems import Problem, Severity, merge_problems
 from mesosctl.support.text import plural
 from mesosctl.tasks.identity import servers
@@ -61,7 +61,7 @@ def check_hosts(context: ClusterReader) -> Preflight:
         # With an offline bundle, find out which of its packages the hosts need. Without a bundle, predict which other
         # packages the installation would remove or upgrade.
         if offline_bundle:
-            offline_bundle.survey(run, steps_for(context.limit))
+            offline_bundle.survey(run, build_bootstrap_steps(context.limit))
         else:
             run.gather_extra(Extra.PACKAGES, package_removals.add_package_facts)
 

@@ -66,7 +66,7 @@ class SetProxy(StepsOperation):
     def check(self, plan: Plan, context: ClusterReader) -> None:
         # The plan carries the context that it was made with. Unlike `context`, that one has the edited inventory.
         edited = plan.changes[0].context
-        proxy_gate.try_changed_settings(edited, command=self.action, always=True)
+        proxy_gate.check_changed_proxy_settings(edited, command=self.action, always=True)
         print_proxy_warnings(edited, overrides=True)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:
@@ -156,9 +156,9 @@ def _list_warnings(context: ClusterReader, hosts: Sequence[Host], *, is_new: boo
 
     Later runs do not repeat the advice, but `mesosctl check` always prints it.
     """
-    yield from proxy_advice.warnings(context.cluster)
+    yield from proxy_advice.list_warnings(context.cluster)
     if is_new:
-        yield from proxy_advice.login_notes(context.cluster)
+        yield from proxy_advice.list_login_notes(context.cluster)
 
     # The note about a Docker registry mirror is given if the proxy is new, or if no agent's Docker has that mirror yet.
     engines = [context.facts[host.name].docker_engine for host in hosts if host.has(Role.AGENT)]

@@ -86,7 +86,7 @@ class Reset(Operation[ResetPlan, Outcome]):
         data_clause = ", and delete the data" if self.data else ""
         question = f"To undo all this{data_clause}, type the name of the cluster"
 
-        keep_secrets = not self.data and _leaves_state_behind(context)
+        keep_secrets = not self.data and _covers_whole_ensemble_with_data(context)
         reset_steps = build_steps(context.limit, data=self.data, keep_access=keep_access, keep_secrets=keep_secrets)
         plan = plan_steps(context, reset_steps, question, revert=True)
         holdings = list_workloads_at_risk(context) if context.limit.stages is None else ()
@@ -107,12 +107,13 @@ class Reset(Operation[ResetPlan, Outcome]):
     def impact(self, plan: ResetPlan, context: ClusterReader) -> Impact:
         """Return which hosts leave and which apps are interrupted.
 
-        mesosctl normally checks after an operation that the other apps still work (`is_watched`). That check is skipped
-        if the reset covers only some stages, or if it includes a host of ZooKeeper, a master or Marathon.
+        mesosctl normally checks after an operation that the other apps still work (`checks_apps_afterwards`). That
+        check is skipped if the reset covers only some stages, or if it includes a host of ZooKeeper, a master or
+        Marathon.
         """
         hosts = context.limit.hosts
         if context.limit.stages is not None or any(host.is_server for host in hosts):
-            return Impact(is_watched=False)
+            return Impact(checks_apps_afterwards=False)
         interrupted_apps = {task.app for agent in plan.holdings for task in agent.tasks}
         return Impact(leaving=[host.name for host in hosts], interrupted=interrupted_apps)
 
@@ -121,7 +122,7 @@ class Reset(Operation[ResetPlan, Outcome]):
         report = context.apply_steps(plan.steps[::-1], revert=True, diff=context.diff, release_locks=True)
         _note_kept_keys(report, plan.keep_access)
         # Once the whole cluster is gone, delete this machine's copy of the cluster record, which lists its members.
-        if context.is_whole and context.limit.stages is None and not report.failed:
+        if context.selects_all_hosts and context.limit.stages is None and not report.failed:
             cache.delete_record(context.cluster)
         return Outcome(report=report)
 
@@ -153,7 +154,7 @@ def _check_orphaned_tasks(context: ClusterReader) -> list[Problem]:
     return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 
 
-def _leaves_state_behind(context: ClusterReader) -> bool:
+def _covers_whole_ensemble_with_data(context: ClusterReader) -> bool:
     """Return whether the reset covers a whole ZooKeeper ensemble that has data.
 
     Only such a reset leaves the cluster's secrets on the hosts, with the data. If the cluster keeps running on other
@@ -187,7 +188,7 @@ def build_steps(limit: Limit, *, data: bool, keep_access: frozenset[str], keep_s
     if data and limit.stages is not None:
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
 
-    reverted = [_adjust_ssh_access(step, keep_access) for step in workflow.steps_for(limit)]
+    reverted = [_adjust_ssh_access(step, keep_access) for step in workflow.build_bootstrap_steps(limit)]
 
     def insert_before(stage_name: str, new_step: Step) -> None:
         stage_names = [step.stage.name for step in reverted]
@@ -252,7 +253,7 @@ def _spare_secrets(step: Step) -> Step:
         spared = {item.id for item in secret_keys.resources(cluster, host, facts)}
         # The passwords are stored in the folder of notes, so that folder has to stay too.
         if facts.record.passwords:
-            spared |= {revision.removed_file(revision.PASSWORDS).id, _make_notes_cleanup().id}
+            spared |= {revision.build_file_removal(revision.PASSWORDS).id, _make_notes_cleanup().id}
         return [item for item in step.resources(cluster, host, facts) if item.id not in spared]
 
     return Step(step.stage, resources)
@@ -378,7 +379,11 @@ def _list_last_undone(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
 
 def _list_own_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return mesosctl's own files on a host: its folder of notes, the host's identity and the cluster record."""
-    return [_make_notes_cleanup(), identity.make_reset_resource(), *map(revision.removed_file, revision.RESOURCE_NAMES)]
+    return [
+        _make_notes_cleanup(),
+        identity.make_reset_resource(),
+        *map(revision.build_file_removal, revision.RESOURCE_NAMES),
+    ]
 
 
 def _make_notes_cleanup() -> Resource:

@@ -35,7 +35,7 @@ class StartCluster(Operation[Plan, Outcome]):
 
     def check(self, plan: Plan, context: ClusterReader) -> None:
         # If all hosts are selected, refuse to start a cluster whose ZooKeeper has lost its data or its quorum.
-        if context.is_whole:
+        if context.selects_all_hosts:
             require_no_disaster(context)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> Outcome:

@@ -293,7 +293,7 @@ class _Mover:
                 break
             if reserved := self._reserve(resident, hostname):
                 try:
-                    self._prepare(reserved)
+                    self._prepare_destination(reserved)
                 except UnfitTarget as failure:
                     # Give up this site, because Marathon reserves only one spare site at a time.
                     failures.append(failure)
@@ -316,7 +316,7 @@ class _Mover:
             return Residents(self._apis.marathon, seconds).wait(resident.id, _has_spare, "placed")
         return None
 
-    def _prepare(self, reserved: Resident) -> None:
+    def _prepare_destination(self, reserved: Resident) -> None:
         """Pull the app's images onto the destination, and check its disk space. Raises UnfitTarget if either fails."""
         destination = self._require_destination(reserved)
         assert reserved.spare

@@ -280,7 +280,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         if volume_users.obstacle:
             raise volume_users.obstacle
 
-        if any(resident.app == app for resident in volume_users.residents) or not context.is_whole:
+        if any(resident.app == app for resident in volume_users.residents) or not context.selects_all_hosts:
             raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
 
         definition = _fetch_resident_definition(app, context)

@@ -125,7 +125,7 @@ def _find_app_losses(context: ClusterReader, lacks: Collection[str]) -> tuple[li
 
     # The role `names` serves DNS names for apps.
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
-    affected_groups = new_fields.find_casualties(apps, lacks, keeps_names=keeps_names)
+    affected_groups = new_fields.find_affected_apps(apps, lacks, keeps_names=keeps_names)
     losses = [str(group) for group in affected_groups]
     if "moves" in lacks or "resizing" in lacks:
         losses += _warn_of_unfinished_volume_changes(context, lacks)
@@ -151,7 +151,7 @@ def _warn_of_lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator
     if "users" in lacks:
         yield from _warn_of_lost_accounts(cluster)
     for component in _find_lost_components(cluster, lacks):
-        yield component.rollback_loss(cluster)
+        yield component.describe_rollback_loss(cluster)
 
     if "ingress_policy" in lacks and "ingress" not in lacks and cluster.with_role(Role.INGRESS):
         yield from _warn_of_lost_ingress_policy(cluster.settings(Ingress))

@@ -62,7 +62,7 @@ class ImplicitUpgrade:
     """
 
 
-def is_possible(context: ClusterReader) -> bool:
+def may_be_due(context: ClusterReader) -> bool:
     """Return whether `bootstrap` may replace a release on a selected host.
 
     This is a quick test that needs no further contact with the hosts. It compares the checksums of the installed

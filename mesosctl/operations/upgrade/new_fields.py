@@ -63,7 +63,7 @@ def could_lose(lacks: Collection[str]) -> bool:
     return any(feature.came_with in lacks for feature in _FEATURES.values())
 
 
-def find_casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[AffectedApps]:
+def find_affected_apps(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -> list[AffectedApps]:
     """Return the apps, pods and jobs that would be affected, grouped by the unsupported thing that they use.
 
     `listing` has Marathon's definitions. `keeps_names` says whether the cluster still serves DNS names after the

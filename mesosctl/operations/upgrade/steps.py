@@ -272,7 +272,7 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
     reasons = [
         f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.plan_changes(cluster, facts)
     ]
-    if edition.is_raised(cluster, facts):
+    if edition.moves_to_later_edition(cluster, facts):
         reasons.append(f"the defaults change to edition {cluster.defaults}")
 
     for name, host_facts in facts.items():
@@ -350,7 +350,7 @@ def gather_former_version(run: Run) -> Former:
             "release": CURRENT,
             "former_release": FORMER_LINK,
             "bundled": bundled_release(run.cluster),
-            "former_bundled": former_version.kept_copy(bundled_release(run.cluster)),
+            "former_bundled": former_version.saved_copy_path(bundled_release(run.cluster)),
             "zookeeper": zookeeper_package.HOME,
             **features.script_variables(),
         },

@@ -14,14 +14,14 @@ from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 
 UNKNOWN_STATUS = -1
 """The exit status of a process that is not a child of this agent."""
-Exited = Callable[[str, int], None]
+ExitCallback = Callable[[str, int], None]
 """A callback that gets a container's id and an exit status. That is a status from waitpid(2), or UNKNOWN_STATUS."""
 
 
 class AdoptedProcesses:
     """Tracks the first process of each adopted container, and calls `on_exit` once the container has stopped."""
 
-    def __init__(self, on_exit: Exited) -> None:
+    def __init__(self, on_exit: ExitCallback) -> None:
         self._on_exit = on_exit
         self._pids: dict[str, int] = {}
         self._just_exited: dict[str, tuple[int, int | None]] = {}

@@ -87,7 +87,7 @@ def check_access_to_task(agent: Agent, permit: Permit, container_id: ContainerID
         raise permit.make_refusal("enter a container whose processes run as root on the host")
 
 
-def check_container(
+def check_container_action(
     agent: Agent,
     permit: Permit,
     caller: Principal | None,
@@ -129,7 +129,7 @@ def check_launch(
     for the Unix user of the parent container, and `…_as_user` for the Unix user of the command.
     """
     under_parent, as_user = f"{action}_under_parent_with_user", f"{action}_as_user"
-    check_container(agent, permit, caller, container_id, under_parent, "launch_standalone_containers")
+    check_container_action(agent, permit, caller, container_id, under_parent, "launch_standalone_containers")
 
     user = command.user if command else None
     if caller and caller.container_id:

@@ -75,7 +75,7 @@ class _Round:
 
     headroom: float
     """The fraction of each disk that should be free."""
-    last_kind: Kind
+    most_valuable_kind: Kind
     """The most valuable kind of garbage that may be deleted."""
     device: int | None = None
     """If set, the round frees only this disk."""
@@ -149,8 +149,8 @@ class Collector:
     async def collect(self) -> None:
         """Run one regular round on all disks."""
         # The first choice allows all kinds. The second spares anonymous volumes and the trash.
-        last_kind = Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX
-        await self._run_round(_Round(self._headroom, last_kind))
+        most_valuable_kind = Kind.WAITING_DATA if self._headroom else Kind.RECENT_SANDBOX
+        await self._run_round(_Round(self._headroom, most_valuable_kind))
 
     async def make_room(self, place: Path) -> bool:
         """Free a further tenth of the disk that holds `place`, after a write to that disk has failed for lack of space.
@@ -158,8 +158,8 @@ class Collector:
         The trash is not deleted. Returns whether anything was deleted.
         """
         for device, space in _measure_file_systems([place]).items():  # at most one
-            headroom = space.free_part + _ROOM_FOR_A_RETRY
-            return await self._run_round(_Round(headroom, last_kind=Kind.CONTAINER_WITH_DATA, device=device))
+            headroom = space.free_fraction + _ROOM_FOR_A_RETRY
+            return await self._run_round(_Round(headroom, most_valuable_kind=Kind.CONTAINER_WITH_DATA, device=device))
         return False
 
     async def relieve_full_disk(self, place: Path) -> None:
@@ -169,7 +169,7 @@ class Collector:
         is still starting cannot ask the frameworks which images are unused.
         """
         for device in _measure_file_systems([place]):
-            await self._run_round(_Round(headroom=0.0, last_kind=Kind.RECENT_SANDBOX, device=device))
+            await self._run_round(_Round(headroom=0.0, most_valuable_kind=Kind.RECENT_SANDBOX, device=device))
 
     async def delete_cheapest_valuable(self, place: Path) -> bool:
         """Delete the cheapest valuable item from the full disk that holds `place`. Returns whether an item was deleted.
@@ -177,7 +177,7 @@ class Collector:
         This is the last resort of an agent that cannot start otherwise.
         """
         for device in _measure_file_systems([place]):
-            round = _Round(headroom=0.0, last_kind=Kind.WAITING_DATA, device=device)
+            round = _Round(headroom=0.0, most_valuable_kind=Kind.WAITING_DATA, device=device)
             for garbage in await self._list_garbage(round, _VALUABLE_KINDS, Pressure.FULL):
                 await self._remove(round, garbage)
                 if round.removed:
@@ -207,7 +207,7 @@ class Collector:
         if (
             after_last_round is None
             or pressure > after_last_round.pressure(self._headroom)
-            or space.free_part < after_last_round.free_part - _GROWTH_FOR_EARLY_ROUND
+            or space.free_fraction < after_last_round.free_fraction - _GROWTH_FOR_EARLY_ROUND
         ):
             return True
         return waited >= (min(interval, _FULL_DISK_INTERVAL_SECONDS) if pressure is Pressure.FULL else interval)
@@ -236,7 +236,7 @@ class Collector:
         An item is deleted under two conditions. Deleting all remaining candidates would lower the pressure on the
         item's disk. And the collector is not waiting to learn whether something cheaper on that disk can be deleted.
         """
-        kinds = [kind for kind in _VALUABLE_KINDS if kind <= round.last_kind]
+        kinds = [kind for kind in _VALUABLE_KINDS if kind <= round.most_valuable_kind]
         candidates = await self._list_garbage(round, kinds, Pressure.SHORT)
         self._sizes = await asyncio.to_thread(self._measure_sizes, candidates)
         candidates = self._spare_negligible_sandboxes(round, candidates)
@@ -286,7 +286,7 @@ class Collector:
             {place for garbage in sandboxes for place in garbage.places}, Pressure.SHORT
         )
         gains = (
-            space.after_freeing(totals.get(device, Amount())).free_part - space.free_part
+            space.after_freeing(totals.get(device, Amount())).free_fraction - space.free_fraction
             for device, space in disks.items()
         )
         if any(space.is_full for space in disks.values()) or any(gain >= _NEGLIGIBLE_FRACTION for gain in gains):

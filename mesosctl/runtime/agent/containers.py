@@ -58,7 +58,7 @@ from mesosctl.runtime.agent.statistics import list_running_executors
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volume_owner import give_volumes
-from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes, volume_paths
+from mesosctl.runtime.agent.volumes import is_volume, link_volumes, remove_public_access, volume_paths
 from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.background import skip_on_failure, start_one_off
 from mesosctl.runtime.clock import LoopClock
@@ -374,7 +374,9 @@ class Containers:
         if has_volumes:
             # Before mesosctl 0.3, some data that belonged in volumes was left in sandboxes. Copy any such data into the
             # volumes.
-            await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
+            await asyncio.to_thread(
+                stranded_data.deliver_rescued_data, self._flags.work_dir, list(executor.resources())
+            )
         if has_volumes and executor.user and not runs_in_docker(executor.info.container):
             # Make the volumes writable for the container's users.
             ids = [ids_of(user) for user in users if user]
@@ -426,7 +428,7 @@ class Containers:
         """
         if self._flags.close_volumes:
             for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
-                close_volume(volume)
+                remove_public_access(volume)
         if not runs_in_docker(executor.info.container):
             link = partial(link_volumes, self._flags.work_dir, executor.directory)
             for user in dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks()))):

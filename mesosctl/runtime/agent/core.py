@@ -145,7 +145,7 @@ class Agent:
         self._clock = clock
         self._effects = effects
         self.host_shutdown = HostShutdown(
-            self.registry, clock, effects, self._shutdown, settings.is_certificate_out_of_date
+            self.registry, clock, effects, self._shutdown_executor, settings.is_certificate_out_of_date
         )
 
     # The master
@@ -217,13 +217,13 @@ class Agent:
             case agent_protocol.RunTasks():
                 self._run_tasks(message)
             case agent_protocol.KillTask():
-                self._kill(message.framework_id, message.task_id, message.kill_policy)
+                self._kill_task(message.framework_id, message.task_id, message.kill_policy)
             case agent_protocol.Acknowledge():
                 self.registry.acknowledge(message.framework_id, message.task_id, message.uuid)
             case agent_protocol.ShutdownExecutor():
                 if recipient := self.registry.find(message.framework_id, message.executor_id):
                     _, executor = recipient
-                    self._shutdown(executor)
+                    self._shutdown_executor(executor)
             case agent_protocol.ShutdownFramework():
                 self._shutdown_framework(message.framework_id)
             case agent_protocol.SchedulerMessage():
@@ -285,7 +285,9 @@ class Agent:
             for shortfall in capacity.find_shortfalls(self.real_resources, claimed):
                 log.warning("Not enough %s: %s", shortfall.id, shortfall.reason)
 
-    def _check_volumes(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
+    def _reject_for_unusable_volume(
+        self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]
+    ) -> tuple[TaskState, Ending] | None:
         """If the tasks need an unusable volume, return the state and the reason for rejecting them. Otherwise None.
 
         Before it rejects the tasks, the agent tries once more to create the volume.
@@ -331,7 +333,7 @@ class Agent:
         )
         if self.host_shutdown.has_begun:
             rejection = framework.dropped_state, NOT_STARTED
-        rejection = rejection or self._check_volumes(executor_info, tasks)
+        rejection = rejection or self._reject_for_unusable_volume(executor_info, tasks)
 
         if rejection:
             for task in tasks:
@@ -412,7 +414,7 @@ class Agent:
         else:
             self.registry.counters["invalid_framework_messages"] += 1
 
-    def _kill(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
+    def _kill_task(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
         """Ask the task's executor to kill the task. If the executor has not subscribed yet, the agent ends the task."""
         owners = self.registry.find_task(framework_id, task_id)
         if owners is None:
@@ -424,12 +426,12 @@ class Agent:
             self._effects.send_to_executor(executor.container_id, events.make_kill_event(task_id, kill_policy))
         elif executor.state is ExecutorState.REGISTERING:
             ending = Ending(Reason.REASON_TASK_KILLED_DURING_LAUNCH, "Killed before delivery to the executor")
-            for task in executor.unqueue(task_id.value):
+            for task in executor.cancel_queued(task_id.value):
                 self.registry.end_task(framework, executor, task, TaskState.TASK_KILLED, ending)
             if not executor.queued:
-                self._shutdown(executor)
+                self._shutdown_executor(executor)
 
-    def _shutdown(self, executor: ExecutorRecord) -> None:
+    def _shutdown_executor(self, executor: ExecutorRecord) -> None:
         """Ask an executor to shut down, and destroy its container after the grace period.
 
         An executor that has not subscribed yet is destroyed at once.
@@ -459,7 +461,7 @@ class Agent:
 
         framework.terminating = True
         for executor in list(framework.executors.values()):
-            self._shutdown(executor)
+            self._shutdown_executor(executor)
             self.registry.retire_if_done(framework, executor)
 
     def _forward_status(self, framework_id: FrameworkID, status: TaskStatus, latest: TaskStatus) -> None:
@@ -507,7 +509,7 @@ class Agent:
             and executor.is_command
         ):
             # A command executor has only one task, so it has nothing left to do.
-            self._shutdown(executor)
+            self._shutdown_executor(executor)
 
         self._deliver_queued_tasks(executor)
         self.missing.discard(executor.container_id)

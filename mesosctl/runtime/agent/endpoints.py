@@ -28,10 +28,10 @@ from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.http.authentication import permit_of
-from mesosctl.runtime.http.common_endpoints import common_routes, view_route, with_older_names
+from mesosctl.runtime.http.common_endpoints import add_json_aliases, common_routes, view_route
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
-from mesosctl.runtime.http.pieces import Later, SharedResponses
+from mesosctl.runtime.http.pieces import LazyList, SharedResponses
 from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.pages import page_routes
@@ -76,19 +76,19 @@ def make_routes(
         visible_flags = shown_flags if permit.allows("view_flags") else None
 
         def build_state() -> object:
-            # With `Later`, the items of long lists are formatted only while the response is being encoded.
-            state = views.state_view(make_authorized_view(agent, permit), address, visible_flags, started, Later)
+            # With `LazyList`, the items of long lists are formatted only while the response is being encoded.
+            state = views.state_view(make_authorized_view(agent, permit), address, visible_flags, started, LazyList)
             return redact_for_caller(permit, state)
 
-        return shared_responses.answer(("state", permit.viewer), build_state)
+        return shared_responses.get_json(("state", permit.visibility_key), build_state)
 
     def serve_statistics(request: web.Request) -> object:
-        return shared_responses.answer("statistics", lambda: views.statistics_view(agent, shared_usage))
+        return shared_responses.get_json("statistics", lambda: views.statistics_view(agent, shared_usage))
 
     def serve_containers(request: web.Request) -> object:
         permit = permit_of(request)
-        return shared_responses.answer(
-            ("containers", permit.viewer), lambda: views.containers_view(agent, shared_usage, permit)
+        return shared_responses.get_json(
+            ("containers", permit.visibility_key), lambda: views.containers_view(agent, shared_usage, permit)
         )
 
     def serve_usage(request: web.Request) -> object:
@@ -124,7 +124,7 @@ def make_routes(
         view_route("/monitor/usage", serve_usage),
         # `/state` and `/monitor/statistics` are also served under the names that they had before Mesos 1.8, such as
         # `/state.json`.
-        *with_older_names(
+        *add_json_aliases(
             (
                 view_route("/state", serve_state),
                 view_route("/containers", serve_containers),

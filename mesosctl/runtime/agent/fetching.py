@@ -30,7 +30,7 @@ from mesosctl.runtime.agent.garbage import Garbage, Kind
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.agent.trees import delete_tree
-from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
+from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE, WORKING_DIRECTORY, FetchError, Item, Plan, basename
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.spawn import SpawnRequest
 from mesosctl.runtime.protocol.containers import CommandInfo
@@ -121,8 +121,8 @@ class Fetcher:
         entries_in_use: list[_Entry] = []
         try:
             items = [await self._plan_item(uri, destination, entries_in_use) for uri in uris]
-            # `HERE` is the working directory of the fetcher process, which is the sandbox.
-            await self._run_fetcher(destination, HERE, items, destination.container_id)
+            # `WORKING_DIRECTORY` is the working directory of the fetcher process, which is the sandbox.
+            await self._run_fetcher(destination, WORKING_DIRECTORY, items, destination.container_id)
         except BaseException:
             self._failed += 1
             raise
@@ -253,7 +253,7 @@ class Fetcher:
         flags = self._flags
         plan = Plan(directory, tuple(items), destination.user, flags.fetcher_stall_timeout, flags.frameworks_home)
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESOS_")}
-        environment[PLAN] = msgspec.json.encode(plan).decode()
+        environment[PLAN_VARIABLE] = msgspec.json.encode(plan).decode()
 
         status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", destination.directory, environment))
         if status != 0:

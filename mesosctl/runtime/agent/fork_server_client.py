@@ -41,7 +41,7 @@ class ForkServer:
     """
 
     def __init__(
-        self, spawned: Callable[[str, int], None], exited: adopted.Exited, preloaded: Sequence[str] = ()
+        self, spawned: Callable[[str, int], None], exited: adopted.ExitCallback, preloaded: Sequence[str] = ()
     ) -> None:
         """Prepare the client, without starting the server yet.
 

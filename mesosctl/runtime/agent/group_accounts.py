@@ -18,7 +18,7 @@ import threading
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
-from mesosctl.runtime.agent.volumes import close_volume
+from mesosctl.runtime.agent.volumes import remove_public_access
 from mesosctl.runtime.process.user import has_account, ids_of
 
 log = logging.getLogger(__name__)
@@ -57,10 +57,10 @@ async def prepare_accounts(shared: str, users: Collection[str | None], volumes: 
 
     if accounts and shared not in users:
         for volume in filter(Path.is_dir, volumes):
-            _close_if_unclaimed(volume, shared)
+            _restrict_if_unclaimed(volume, shared)
 
 
-def _close_if_unclaimed(volume: Path, shared: str) -> None:
+def _restrict_if_unclaimed(volume: Path, shared: str) -> None:
     """Remove the permissions of "others" from a volume that is new, or that still belongs to the shared account.
 
     A volume belongs to the shared account if it was created before its group had an account of its own.
@@ -68,7 +68,7 @@ def _close_if_unclaimed(volume: Path, shared: str) -> None:
     owner = volume.stat().st_uid
     belongs_to_shared_account = has_account(shared) and owner == ids_of(shared).uid and owner != 0
     if belongs_to_shared_account or (owner == 0 and not any(volume.iterdir())):  # a new volume is root's, and empty
-        close_volume(volume)
+        remove_public_access(volume)
 
 
 def _create_account(user: str) -> None:

@@ -86,7 +86,7 @@ class HostShutdown:
         return not self._list_live_executors()
 
     @property
-    def is_reported(self) -> bool:
+    def are_statuses_acknowledged(self) -> bool:
         """Whether the schedulers have acknowledged the terminal status of every task.
 
         The registry keeps an executor until its tasks' statuses are acknowledged. So this is true once the registry has
@@ -124,7 +124,7 @@ class HostShutdown:
     def _cancel_queued(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """End the tasks that have not reached their executor, for example because their image is still being pulled."""
         for task_id in list(executor.queued):
-            for task in executor.unqueue(task_id):
+            for task in executor.cancel_queued(task_id):
                 self._registry.end_task(framework, executor, task, framework.dropped_state, NOT_STARTED)
 
         if executor.state is ExecutorState.REGISTERING and not executor.launched:

@@ -271,7 +271,7 @@ class MasterLink:
                 headers=headers,
                 allow_redirects=False,
                 ssl=tls.context if tls else True,
-                server_hostname=tls.name(self._hostname) if tls else None,
+                server_hostname=tls.choose_expected_name(self._hostname) if tls else None,
             )
         except aiohttp.ClientConnectorError:
             raise

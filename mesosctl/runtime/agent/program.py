@@ -54,7 +54,7 @@ from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.http.audit import AuditLog
-from mesosctl.runtime.http.authentication import Access
+from mesosctl.runtime.http.authentication import Realm
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import create_application, serve, without_jsonp
@@ -190,13 +190,13 @@ async def run(flags: AgentFlags) -> None:
         address,
         tls_settings.client if tls_settings else None,
         tokens,
-        requires_tokens=Access.EXECUTOR in auth.required,
+        requires_tokens=Realm.EXECUTOR in auth.required,
         audit=audit,
     )
     connections = Connections(
         ConnectionLimits.from_flags(flags),
         needs_login=bool(auth.required),
-        checks_executors=Access.EXECUTOR in auth.required,
+        checks_executors=Realm.EXECUTOR in auth.required,
     )
     runner = await serve(
         app,
@@ -238,9 +238,9 @@ async def run(flags: AgentFlags) -> None:
                 partial(keep_rotating, log_limits, containers.list_active_sandboxes),
                 containers.withholding.run,
             )
-            await _serve(flags, agent, containers, *background_loops)
+            await _work_until_stopped(flags, agent, containers, *background_loops)
         else:
-            await _clean_up(flags, agent, containers)
+            await _discard_previous_agent(flags, agent, containers)
     finally:
         await runner.cleanup()
         await containers.close()
@@ -248,7 +248,7 @@ async def run(flags: AgentFlags) -> None:
 
 
 def _is_certificate_out_of_date(tls: Tls | None, address: ServerAddress) -> bool:
-    return tls is not None and is_out_of_date(tls, tls.client.name(address.hostname) or address.ip)
+    return tls is not None and is_out_of_date(tls, tls.client.choose_expected_name(address.hostname) or address.ip)
 
 
 async def _read_checkpoint(
@@ -279,7 +279,7 @@ def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, recovere
     kill_orphans(flags.work_dir, agent.registry.list_sandboxes())
 
 
-async def _serve(
+async def _work_until_stopped(
     flags: AgentFlags,
     agent: Agent,
     containers: Containers,
@@ -289,13 +289,13 @@ async def _serve(
 
     If the master refuses the agent, destroy all containers, give up the agent's id, and raise AgentRefusedError.
     """
-    connection = asyncio.create_task(connect(agent, containers.master))
+    connection = asyncio.create_task(connect_after_recovery(agent, containers.master))
     background_tasks = [keep_running(run_loop) for run_loop in loops]
 
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, connection.cancel)
-    loop.add_signal_handler(signal.SIGUSR1, _leave, flags, containers, connection)
+    loop.add_signal_handler(signal.SIGUSR1, _leave_cluster, flags, containers, connection)
 
     def stop_tasks() -> None:
         background_tasks.append(start_essential(_stop_tasks(agent, containers, connection)))
@@ -316,7 +316,7 @@ async def _serve(
             task.cancel()
 
 
-async def connect(agent: Agent, master: MasterLink) -> None:
+async def connect_after_recovery(agent: Agent, master: MasterLink) -> None:
     """Stay connected to the master, but first wait until every recovered executor has subscribed again or timed out."""
     while agent.missing:
         await asyncio.sleep(_RECOVERY_POLL_SECONDS)
@@ -330,7 +330,7 @@ async def _stop_tasks(agent: Agent, containers: Containers, connection: asyncio.
     containers.withholding.on_host_stopping()
 
     await _wait_until(lambda: shutdown.are_tasks_stopped, host_shutdown.LONGEST_SECONDS)
-    await _wait_until(lambda: shutdown.is_reported, _REPORT_SECONDS)
+    await _wait_until(lambda: shutdown.are_statuses_acknowledged, _REPORT_SECONDS)
     log.info("The host can shut down now")
     connection.cancel()
 
@@ -343,7 +343,7 @@ async def _wait_until(condition: Callable[[], bool], seconds: float) -> None:
                 await asyncio.sleep(_SHUTDOWN_POLL_SECONDS)
 
 
-async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> None:
+async def _discard_previous_agent(flags: AgentFlags, agent: Agent, containers: Containers) -> None:
     """Destroy the executors of the previous agent and give up its id. The next start will register as a new agent."""
     containers.destroy_all()
     while agent.missing:
@@ -351,7 +351,7 @@ async def _clean_up(flags: AgentFlags, agent: Agent, containers: Containers) -> 
     forget_agent_id(flags.work_dir)
 
 
-def _leave(flags: AgentFlags, containers: Containers, connection: asyncio.Task[None]) -> None:
+def _leave_cluster(flags: AgentFlags, containers: Containers, connection: asyncio.Task[None]) -> None:
     """Tell the master that this agent leaves the cluster for good, kill all tasks, and stop the agent."""
     containers.master.send(agent_protocol.Unregister())
     containers.destroy_all()

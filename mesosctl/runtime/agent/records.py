@@ -204,7 +204,7 @@ class ExecutorRecord:
             self.launched |= {task.id: task for task in tasks}
             yield tasks, is_group
 
-    def unqueue(self, task_id: str) -> list[TaskRecord]:
+    def cancel_queued(self, task_id: str) -> list[TaskRecord]:
         """Remove a queued task and the rest of its task group, and return them. Returns [] if the task is not
         queued.
         """

@@ -71,7 +71,7 @@ def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iter
         yield directory
 
 
-def link_within(sandbox: str, link: Path, target: Path | str) -> None:
+def create_link_in_sandbox(sandbox: str, link: Path, target: Path | str) -> None:
     """Create a symbolic link below a sandbox, unless the same link exists already. Raises OSError."""
     with directory_within(sandbox, link.parent) as directory:
         safe_path = directory / link.name

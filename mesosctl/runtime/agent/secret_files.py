@@ -53,7 +53,7 @@ class SecretFiles:
             data = secret_data(volume.source.secret, f"The volume at '{volume.container_path}'")
 
             path = Path(self._folder(name), f"{number}.secret")
-            _make_passable(path.parent)
+            _make_traversable_folder(path.parent)
             if for_docker:
                 path.parent.chmod(0o700)
 
@@ -86,9 +86,9 @@ class SecretFiles:
         return f"{self._root}/{name.replace('.', '/_')}"
 
 
-def _make_passable(folder: Path) -> None:
+def _make_traversable_folder(folder: Path) -> None:
     """Create a folder and its missing parents, so that others can pass through them but not list them."""
     if not folder.is_dir():
-        _make_passable(folder.parent)
+        _make_traversable_folder(folder.parent)
         folder.mkdir()
         folder.chmod(0o711)

@@ -12,7 +12,7 @@ from aiohttp import hdrs
 
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.flags.agent import AgentFlags
-from mesosctl.runtime.http.authentication import Access, Authentication, basic_header, check_basic
+from mesosctl.runtime.http.authentication import Authentication, Realm, basic_header, validate_basic_authentication
 from mesosctl.runtime.http.credentials import read_credential, read_credentials, read_secret_key
 from mesosctl.runtime.http.logins import Logins
 
@@ -36,20 +36,20 @@ def configure_authentication(flags: AgentFlags, tokens: Tokens | None) -> Authen
     Raises ValueError if the flags contradict each other. Apache Mesos rejects the same combinations.
     """
     logins = Logins(flags.logins, read_credentials(flags.http_credentials) if flags.http_credentials else None)
-    realms = {Access.READ: flags.authenticate_http_readonly, Access.WRITE: flags.authenticate_http_readwrite}
+    realms = {Realm.READ: flags.authenticate_http_readonly, Realm.WRITE: flags.authenticate_http_readwrite}
     required = {access for access, needs_login in realms.items() if needs_login}
     for access in required:
-        check_basic(flags.http_authenticators, logins, f"mesos-agent-{access.value}")
+        validate_basic_authentication(flags.http_authenticators, logins, f"mesos-agent-{access.value}")
 
-    if Access.WRITE in required and tokens is None:
+    if Realm.WRITE in required and tokens is None:
         log.warning("Executors of task groups cannot start their tasks: give them tokens with --jwt_secret_key")
     if flags.authenticate_http_executors and tokens is None:
         raise ValueError("Missing `--jwt_secret_key` flag: `--authenticate_http_executors` asks for tokens")
     executors_need_tokens = flags.authenticate_http_executors
     if executors_need_tokens is None:
-        executors_need_tokens = tokens is not None and Access.WRITE in required
+        executors_need_tokens = tokens is not None and Realm.WRITE in required
     if executors_need_tokens:
-        required.add(Access.EXECUTOR)
+        required.add(Realm.EXECUTOR)
 
     return Authentication("agent", "/slave(1)", required, logins, flags.acls, tokens)
 

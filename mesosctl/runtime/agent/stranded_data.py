@@ -66,7 +66,7 @@ def rescue(work_dir: str, state: RecoveredState) -> None:
             log.error("Cannot rescue the data of %s from %s: %s", persistence_id(use.volume), use.sandbox, error)
 
 
-def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
+def deliver_rescued_data(work_dir: str, resources: Iterable[Resource]) -> None:
     """Move or copy any waiting rescued data into the volumes among these resources. Raises OSError.
 
     Call this only while no task is using those volumes.

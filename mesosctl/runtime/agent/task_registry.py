@@ -222,7 +222,7 @@ class TaskRegistry:
         If that update was the task's terminal status, the task is completed, and its executor may be retired.
         """
         owners = self.find_task(framework_id, task_id)
-        if owners and self.updates.awaits(framework_id, task_id, status_uuid):
+        if owners and self.updates.is_awaiting_acknowledgement(framework_id, task_id, status_uuid):
             self._checkpoint.append_acknowledgement(*owners, task_id.value, status_uuid)
         status = self.updates.acknowledge(framework_id, task_id, status_uuid)
         if status is None or status.state not in TERMINAL or owners is None:
@@ -237,7 +237,7 @@ class TaskRegistry:
         if executor.state is not ExecutorState.TERMINATED:
             return
         if framework.terminating:
-            self._end_unreported(framework, executor)
+            self._complete_tasks_silently(framework, executor)
         if executor.terminated:
             return
 
@@ -261,7 +261,7 @@ class TaskRegistry:
                 oldest_id = next(iter(self.completed_frameworks))
                 del self.completed_frameworks[oldest_id]
 
-    def _end_unreported(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
+    def _complete_tasks_silently(self, framework: FrameworkRecord, executor: ExecutorRecord) -> None:
         """Complete the tasks of a framework that was shut down. No status updates are sent, since nobody waits for
         them.
         """

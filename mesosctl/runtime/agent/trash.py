@@ -299,7 +299,7 @@ class Trash:
         volume does not contain old data.
         """
         if claimed := self.find_claimed_entry(volume):
-            self._move_out(claimed, volume_path(self._work_dir, volume))
+            self._move_into_volume(claimed, volume_path(self._work_dir, volume))
 
         for entry in self.list_entries(*EntryState):
             is_due_for_deletion = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
@@ -366,7 +366,7 @@ class Trash:
         entries = self.list_disposable() + self.list_entries(EntryState.RECEIVING)
         return [entry for entry in entries if entry.record.expires <= self._now()]
 
-    def _move_out(self, entry: Entry, volume: Path) -> None:
+    def _move_into_volume(self, entry: Entry, volume: Path) -> None:
         """Move an entry's data into the directory of a volume, and delete the entry."""
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
         if entry.record.inside:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from mesosctl.shared.disk_space import Amount
 
 _BYTES_PER_BLOCK = 512
-_OPEN_LEVELS = 32
+_MAX_OPEN_LEVELS = 32
 """The number of directories that a walk keeps open, so that a deep tree cannot use up the file descriptors."""
 _AS_DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW
 
@@ -145,8 +145,8 @@ def _descend(levels: list[_Level], name: str, mount: str) -> None:
         return
 
     levels.append(child)
-    if len(levels) > _OPEN_LEVELS:
-        _close(levels[-_OPEN_LEVELS - 1])  # only the deepest levels stay open
+    if len(levels) > _MAX_OPEN_LEVELS:
+        _close(levels[-_MAX_OPEN_LEVELS - 1])  # only the deepest levels stay open
 
 
 def _ascend(levels: list[_Level]) -> int:

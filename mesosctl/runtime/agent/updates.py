@@ -87,7 +87,7 @@ class StatusUpdates:
             key = (framework_id.value, statuses[0].task_id.value)
             self._streams[key] = _Stream(framework_id, deque(waiting), seen, ended)
 
-    def awaits(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> bool:
+    def is_awaiting_acknowledgement(self, framework_id: FrameworkID, task_id: TaskID, uuid: bytes) -> bool:
         """Check whether the update with this `uuid` is the task's oldest unacknowledged update."""
         stream = self._streams.get((framework_id.value, task_id.value))
         return stream is not None and bool(stream.waiting) and stream.waiting[0].uuid == uuid
@@ -98,7 +98,7 @@ class StatusUpdates:
         Returns None, and does nothing, if the task is not waiting for this acknowledgement. That happens when a
         duplicate acknowledgement arrives late.
         """
-        if not self.awaits(framework_id, task_id, uuid):
+        if not self.is_awaiting_acknowledgement(framework_id, task_id, uuid):
             return None
         key = (framework_id.value, task_id.value)
         stream = self._streams[key]

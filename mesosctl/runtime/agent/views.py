@@ -18,7 +18,7 @@ from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import Usage, collect_statistics, list_running_executors
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.pieces import Later, Listed, map_at_once
+from mesosctl.runtime.http.pieces import LazyList, ListMaker, map_at_once
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Form, Resources, apply_checkpointed, summarize_resources
@@ -27,7 +27,7 @@ from mesosctl.runtime.version import describe_version
 from mesosctl.runtime.views import attributes_view, reservations_view, role_of, task_view
 
 Json = dict[str, Any]
-Measured = tuple[ExecutorRecord, ResourceStatistics]
+ExecutorUsage = tuple[ExecutorRecord, ResourceStatistics]
 """An executor with the resource usage of its container."""
 
 _LIVE_STATES = ("staging", "starting", "running", "killing")
@@ -40,7 +40,7 @@ def state_view(
     address: ServerAddress,
     flags: Mapping[str, str] | None,
     started: float,
-    make_list: Listed = map_at_once,
+    make_list: ListMaker = map_at_once,
 ) -> Json:
     """Return the JSON of `/state`: the agent's identity and resources, and its frameworks with their executors.
 
@@ -83,7 +83,7 @@ def state_view(
     return view
 
 
-def _framework_view(framework: FrameworkRecord, make_list: Listed) -> Json:
+def _framework_view(framework: FrameworkRecord, make_list: ListMaker) -> Json:
     """Return a framework as JSON. Executors whose container is gone are shown as completed."""
     info = framework.info
     live = [executor for executor in framework.executors.values() if executor.state is not ExecutorState.TERMINATED]
@@ -150,13 +150,13 @@ def _task_view(task: TaskRecord, executor: ExecutorRecord) -> Json:
     )
 
 
-async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> Later[Measured]:
+async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> LazyList[ExecutorUsage]:
     """Return the list for `/containers`: the running containers that the caller may see, with their resource usage.
 
     `usage` is the function that measures the containers. `permit` holds the caller's rights.
     """
 
-    def view(measured: Measured) -> Json:
+    def view(measured: ExecutorUsage) -> Json:
         executor, _ = measured
         return _usage_view(measured) | {
             "container_id": executor.container_id,
@@ -164,16 +164,16 @@ async def containers_view(agent: Agent, usage: Usage, permit: Permit) -> Later[M
         }
 
     executors = [executor for executor in list_running_executors(agent) if may_view_container(agent, permit, executor)]
-    return Later(view, zip(executors, await collect_statistics(executors, usage), strict=True))
+    return LazyList(view, zip(executors, await collect_statistics(executors, usage), strict=True))
 
 
-async def statistics_view(agent: Agent, usage: Usage) -> Later[Measured]:
+async def statistics_view(agent: Agent, usage: Usage) -> LazyList[ExecutorUsage]:
     """Return the list for `/monitor/statistics`: the resource usage of all running containers."""
     executors = list_running_executors(agent)
-    return Later(_usage_view, zip(executors, await collect_statistics(executors, usage), strict=True))
+    return LazyList(_usage_view, zip(executors, await collect_statistics(executors, usage), strict=True))
 
 
-def _usage_view(measured: Measured) -> Json:
+def _usage_view(measured: ExecutorUsage) -> Json:
     executor, used = measured
     assert executor.info.framework_id is not None
     return {

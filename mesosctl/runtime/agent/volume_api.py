@@ -104,7 +104,7 @@ class VolumeApi:
             for trash_entry in self._list_kept_entries()
             if permit.allows("view_roles", role_of(trash_entry.record.volume))
         ]
-        live = [self._live_view(volume) for volume in volumes]
+        live = [self._existing_volume_view(volume) for volume in volumes]
         trashed = [self._entry_view(trash_entry) for trash_entry in entries]
         sizes: dict[str, int] = {}
 
@@ -267,7 +267,7 @@ class VolumeApi:
                 executor_ids.append(executor.id)
         return executor_ids
 
-    def _live_view(self, volume: Resource) -> Json:
+    def _existing_volume_view(self, volume: Resource) -> Json:
         path = self._path(volume)
         return {
             **_volume_view(volume, path, disk_root(self._keeper.work_dir, volume)),
@@ -305,7 +305,7 @@ class VolumeApi:
             if self._headroom and not has_own_disk and not path.is_mount():
                 space = DiskSpace.measure(path)
                 return {
-                    "trash_room": space.room(self._headroom),
+                    "trash_room": space.room_until_short(self._headroom),
                     "young_trash_room": space.room_until_full() if is_young else None,
                     "room_until_filling": space.room_until_filling(self._headroom),
                     "trash_limit": 1 - self._headroom,

@@ -37,7 +37,7 @@ from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
 
-CREATED = f"{META}/volumes.created"
+CREATION_TIMES_FILE = f"{META}/volumes.created"
 """The file that maps each volume's directory to its creation time. The times are only shown to operators."""
 _SWEEP_SECONDS = 5.0
 
@@ -59,7 +59,7 @@ class VolumeKeeper:
         self.created: dict[str, float] = {}
         self._now = now
         with suppress(OSError, msgspec.MsgspecError):
-            self.created = msgspec.json.decode(Path(work_dir, CREATED).read_bytes(), type=dict[str, float])
+            self.created = msgspec.json.decode(Path(work_dir, CREATION_TIMES_FILE).read_bytes(), type=dict[str, float])
 
     def recover(self, checkpointed: Iterable[Resource]) -> None:
         """Finish any change that the previous agent process left incomplete."""
@@ -231,7 +231,7 @@ class VolumeKeeper:
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in existing if str(path) in times}
         with suppress(OSError):
-            write_durably(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
+            write_durably(Path(self.work_dir, CREATION_TIMES_FILE), msgspec.json.encode(self.created))
 
 
 def _get_garbage_kind(entry: Entry) -> Kind:

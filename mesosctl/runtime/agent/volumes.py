@@ -15,7 +15,7 @@ import stat
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from mesosctl.runtime.agent.sandbox import link_within
+from mesosctl.runtime.agent.sandbox import create_link_in_sandbox
 from mesosctl.runtime.posix_acl import grant_full_access
 from mesosctl.runtime.process.user import ROOT, Ids, ids_of
 from mesosctl.runtime.protocol.resources import Resource, Volume
@@ -103,7 +103,7 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         source = require_volume_path(work_dir, resource)
         if user is not None:
             share_volume(source, ids_of(user))
-        link_within(sandbox, Path(sandbox, name), source)
+        create_link_in_sandbox(sandbox, Path(sandbox, name), source)
 
 
 def make_volume_binds(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> list[str]:
@@ -122,7 +122,7 @@ def make_volume_binds(work_dir: str, sandbox: str, resources: Iterable[Resource]
     return binds
 
 
-def close_volume(volume: Path) -> None:
+def remove_public_access(volume: Path) -> None:
     """Remove the permissions of "others" from a volume's directory, like `chmod o=`. Raises OSError.
 
     The owner, the group and the users in the directory's ACL keep their permissions.

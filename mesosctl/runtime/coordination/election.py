@@ -86,7 +86,7 @@ class Election:
         self._leading_node: str | None = None
 
     @property
-    def valid(self) -> bool:
+    def has_valid_lease(self) -> bool:
         """Whether the lease still holds, so that the known leader is certain."""
         return monotonic() < self._valid_until
 
@@ -128,7 +128,7 @@ class Election:
 
                 # A leader steps down only when its lease ends, and not after a single failed check. Otherwise each
                 # restart of a ZooKeeper server could cause a failover.
-                if not self.valid:
+                if not self.has_valid_lease:
                     self._publish_result(None, leads=False)
 
                 # If there is a lease, wake up no later than at its end, to step down in time.
@@ -137,7 +137,7 @@ class Election:
                     pause = min(pause, lease_seconds_left)
                 await self._wait_until_due(pause)
         finally:
-            has_lease = self.valid
+            has_lease = self.has_valid_lease
             # Give up the lease first, because another master leads as soon as the session is closed.
             self._valid_until = 0.0
             try:
@@ -167,7 +167,7 @@ class Election:
         started_at = monotonic()
 
         if self._own_node is None:
-            await self.session.ensure(self.url.path)
+            await self.session.ensure_path(self.url.path)
         names = await self._list_candidates()
         # It is not enough that our node's name is listed. If the path was recreated, another candidate may have been
         # given the same number. So `_owns_node` also checks the node's owner.

@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 RETRY_SECONDS = 2.0
 CONCURRENT_CHANGES = 8
 """How many sibling nodes are changed at the same time. A small number avoids delaying the leader's own requests."""
-_ROOTS = ("/zookeeper/quota", "/zookeeper", "/")
+_TOP_LEVEL_NODES = ("/zookeeper/quota", "/zookeeper", "/")
 """The nodes that every client may change in a newly installed ZooKeeper."""
 
 
@@ -35,7 +35,7 @@ async def protect_root(session: ZooKeeperSession) -> None:
     """
     while True:
         try:
-            for path in _ROOTS:
+            for path in _TOP_LEVEL_NODES:
                 with suppress(NoNodeError):
                     if await session.is_open(path):
                         await session.set_acl(path, session.acl)

@@ -81,7 +81,7 @@ class ZooKeeperStorage:
         if needs_protection or self._protects_root:
             self._protection_task = keep_running(lambda: self._protect(needs_protection))
 
-        await self._session.ensure(self._root, self._protection.acl)
+        await self._session.ensure_path(self._root, self._protection.acl)
         content, state = await self._session.get(self._root)
         # `read_counter` raises UnknownFormatError if a newer release has marked the data as having a new format.
         takeover_count = read_counter(content, f"The ZooKeeper node {self._root}") + 1

@@ -285,7 +285,7 @@ class ZooKeeperSession:
         """Delete a node. Raises NoNodeError."""
         await self._wait(self._client.delete_async(path))
 
-    async def ensure(self, path: str, acl: list[ACL] | None = None) -> None:
+    async def ensure_path(self, path: str, acl: list[ACL] | None = None) -> None:
         """Create a node and all of its missing parents. Nodes that already exist are not changed."""
         prefix = ""
         for part in path.strip("/").split("/"):

@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from mesosctl.runtime.docker.cpu_weight import correct_weight
-from mesosctl.runtime.docker.create import ContainerPlace
+from mesosctl.runtime.docker.create import ContainerSettings
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.docker.first_process import FirstProcess
 from mesosctl.runtime.docker.shell_stop import freeze_shell, parse_signal, stop_programs
@@ -47,7 +47,7 @@ _MEMORY_TRIES, _MEMORY_SECONDS = 10, 0.1
 _Protocol = NetworkInfo.Protocol
 
 
-class Started(msgspec.Struct, frozen=True):
+class StartReport(msgspec.Struct, frozen=True):
     """What the executor reports about a container that has started: its addresses and Docker's details."""
 
     container_status: ContainerStatus
@@ -56,7 +56,7 @@ class Started(msgspec.Struct, frozen=True):
     labels: Labels
 
 
-class Ended(msgspec.Struct, frozen=True):
+class ExitReport(msgspec.Struct, frozen=True):
     """How a container ended. `status` is encoded as by waitpid(2), so the exit code N appears as `N << 8`."""
 
     status: int
@@ -64,7 +64,7 @@ class Ended(msgspec.Struct, frozen=True):
     reason: TaskStatus.Reason | None = None
 
 
-_UNKNOWN_EXIT = Ended(
+_UNKNOWN_EXIT = ExitReport(
     _SIGKILL_EXIT_CODE << 8, "Container ended while Docker's engine was away; its exit status is unknown"
 )
 
@@ -75,7 +75,7 @@ class DockerContainer:
     `run` lasts for the container's whole life. Meanwhile `stop`, `kill` and `execute` may be called concurrently.
     """
 
-    def __init__(self, engine: Engine, place: ContainerPlace) -> None:
+    def __init__(self, engine: Engine, place: ContainerSettings) -> None:
         """`place` has the settings that the agent chose for the container, such as its name and CPUs."""
         self._engine = engine
         self._settings = place
@@ -94,7 +94,9 @@ class DockerContainer:
         self.address: str | None = None
         """The container's own IP address. None if it uses the host's network."""
 
-    async def run(self, request: Json, started: Callable[[Started], None], secrets: Collection[str] = ()) -> Ended:
+    async def run(
+        self, request: Json, started: Callable[[StartReport], None], secrets: Collection[str] = ()
+    ) -> ExitReport:
         """Create and start the container, copy its output until it exits, and return how it ended.
 
         `request` is the body of Docker's create call. Once the container runs, `started` is called with a
@@ -125,10 +127,10 @@ class DockerContainer:
             started(report)
 
             # On cgroup v2, the engine may have converted the container's CPU shares to the wrong weight.
-            if self._settings.has_cpu_weight:
+            if self._settings.needs_exact_cpu_weight:
                 # Errors are ignored, because the container may have ended already.
                 with suppress(EngineError, OSError):
-                    await correct_weight(self._engine, details, self._settings.weighed_cpus)
+                    await correct_weight(self._engine, details, self._settings.cpus_for_weight)
             exit_code = await self._wait_for_exit(output_task, tty=tty)
         finally:
             output_task.cancel()
@@ -237,11 +239,11 @@ class DockerContainer:
     def _has_ended(self) -> bool:
         return self._first_process is not None and self._first_process.has_ended
 
-    async def _determine_outcome(self, code: int | None) -> Ended:
+    async def _determine_outcome(self, code: int | None) -> ExitReport:
         """Return how the container ended. `code` is its exit code, or None if the engine could not report it."""
         # Only the frozen shell was killed, after its programs had stopped gracefully. That counts as a clean exit.
         if self._programs_stopped:
-            return Ended(0, "Container exited after the stop signal")
+            return ExitReport(0, "Container exited after the stop signal")
         if code is None:
             return _UNKNOWN_EXIT
 
@@ -255,7 +257,7 @@ class DockerContainer:
                 await asyncio.sleep(_MEMORY_SECONDS)
         # Without live-restore, an engine that shuts down stops its containers and then exits.
         except EngineAway:
-            return Ended(code << 8, f"Container exited with status {code} when Docker's engine stopped")
+            return ExitReport(code << 8, f"Container exited with status {code} when Docker's engine stopped")
         return _describe_exit(details)
 
     async def _inspect(self) -> Json:
@@ -363,7 +365,7 @@ async def _wait_until_attached(attached: Coroutine[Any, Any, bool], output_task:
         raise EngineError("The container's output stream closed before it started")
 
 
-def _describe_start(details: Json) -> Started:
+def _describe_start(details: Json) -> StartReport:
     """Build the report about a running container, with its IP addresses. `details` is from `docker inspect`."""
     settings = details["NetworkSettings"]
     networks = {} if details["HostConfig"]["NetworkMode"] == "host" else settings.get("Networks") or {}
@@ -378,20 +380,20 @@ def _describe_start(details: Json) -> Started:
             infos.append(NetworkInfo(name=name, ip_addresses=tuple(addresses)))
 
     first_address = infos[0].ip_addresses[0].ip_address if infos else ""
-    return Started(
+    return StartReport(
         ContainerStatus(network_infos=tuple(infos)),
         json.dumps([details]).encode(),
         Labels((Label("Docker.NetworkSettings.IPAddress", first_address),)),
     )
 
 
-def _describe_exit(details: Json) -> Ended:
+def _describe_exit(details: Json) -> ExitReport:
     """Build the report about a container that has exited. `details` is from `docker inspect`."""
     state = details["State"]
     code = int(state["ExitCode"])
     if state.get("OOMKilled") and code != 0:
         limit = details["HostConfig"].get("Memory", 0) // 2**20
         message = f"Memory limit exceeded: Requested: {limit}MB; container exited with status {code}"
-        return Ended(code << 8, message, TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY)
+        return ExitReport(code << 8, message, TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY)
     problem = f": {state['Error']}" if state.get("Error") else ""
-    return Ended(code << 8, f"Container exited with status {code}{problem}")
+    return ExitReport(code << 8, f"Container exited with status {code}{problem}")

@@ -26,11 +26,11 @@ _SHARES = range(2, 2**18 + 1)
 """All valid numbers of shares."""
 
 
-def shares_for_line(cpus: float) -> int:
+def shares_for_linear_conversion(cpus: float) -> int:
     return _find_shares(cpus, _convert_linearly)
 
 
-def shares_for_curve(cpus: float) -> int:
+def shares_for_curved_conversion(cpus: float) -> int:
     return _find_shares(cpus, _convert_by_curve)
 
 
@@ -40,11 +40,11 @@ async def correct_weight(engine: Engine, details: dict[str, Any], cpus: float) -
     `details` is what `docker inspect` reports about the container. If the task has set its own shares with a Docker
     parameter, they are left alone. Raises EngineError, and OSError if the container has exited.
     """
-    if details["HostConfig"].get("CpuShares") != shares_for_line(cpus):
+    if details["HostConfig"].get("CpuShares") != shares_for_linear_conversion(cpus):
         return
     group = find_container_group(details["State"]["Pid"], details["Id"], "cpu")
     if int(group.joinpath("cpu.weight").read_text()) != cpu_weight(cpus):
-        await engine.update(details["Id"], {"CpuShares": shares_for_curve(cpus)})
+        await engine.update(details["Id"], {"CpuShares": shares_for_curved_conversion(cpus)})
 
 
 def _find_shares(cpus: float, convert: Callable[[int], int]) -> int:

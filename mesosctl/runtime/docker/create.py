@@ -20,8 +20,8 @@ from typing import Any
 import msgspec
 
 from mesosctl.runtime.container_info import BRIDGE_NETWORK, docker_image
-from mesosctl.runtime.docker.cpu_weight import shares_for_line
-from mesosctl.runtime.docker.parameters import apply_parameters, publish
+from mesosctl.runtime.docker.cpu_weight import shares_for_linear_conversion
+from mesosctl.runtime.docker.parameters import apply_parameters, publish_port
 from mesosctl.runtime.names.published import RESOLV_CONF, ContainerResolver
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
@@ -50,7 +50,7 @@ _PROPAGATION_FROM_HOST = MountPropagation(MountPropagation.Mode.HOST_TO_CONTAINE
 _NETWORK_MODES = {_Network.HOST: "host", _Network.BRIDGE: "bridge", _Network.NONE: "none"}
 
 
-class SharedGroup(msgspec.Struct, frozen=True):
+class SharedCgroup(msgspec.Struct, frozen=True):
     """A parent control group that holds both Docker containers and other tasks, so that they compete fairly for CPU."""
 
     parent: str
@@ -59,7 +59,7 @@ class SharedGroup(msgspec.Struct, frozen=True):
     """The cgroup version, 1 or 2."""
 
 
-class ContainerPlace(msgspec.Struct, frozen=True):
+class ContainerSettings(msgspec.Struct, frozen=True):
     """The settings that the agent chooses for a container: the engine, name, directories, limits and so on."""
 
     socket: str
@@ -93,19 +93,19 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """How containers reach mesosctl's DNS service. None if the host does not run it."""
     process_limit: int | None = None
     """The maximum number of processes. The task's parameter `pids-limit` takes precedence."""
-    shared_group: SharedGroup | None = None
+    shared_group: SharedCgroup | None = None
     """The parent control group. If None, the engine chooses it. The task's parameter `cgroup-parent` takes
     precedence.
     """
     has_cgroup_v2: bool = False
 
     @property
-    def weighed_cpus(self) -> float:
+    def cpus_for_weight(self) -> float:
         """The number of CPUs from which the container's CPU weight in `shared_group` is computed."""
         return self.cpus or _DEFAULT_WEIGHT_CPUS
 
     @property
-    def has_cpu_weight(self) -> bool:
+    def needs_exact_cpu_weight(self) -> bool:
         """Whether the container must get exactly the cgroup v2 weight that a task outside Docker would get.
 
         Its CPU shares must then be chosen with care (see `cpu_weight.py`).
@@ -148,8 +148,8 @@ def get_docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
     return ContainerInfo.DockerInfo(image.name, network, mappings, force_pull_image=not container.mesos.image.cached)
 
 
-def create_request(
-    settings: ContainerPlace,
+def build_create_request(
+    settings: ContainerSettings,
     container: ContainerInfo,
     command: CommandInfo,
     resources: Iterable[Resource] = (),
@@ -294,12 +294,12 @@ def _apply_process_settings(body: Json, container: ContainerInfo) -> None:
         host_config["ShmSize"] = container.linux_info.shm_size * _MB
 
 
-def build_limits(settings: ContainerPlace, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
+def build_limits(settings: ContainerSettings, cpus_limit: float | None = None, mem_limit: float | None = None) -> Json:
     """Return the fields of `HostConfig` that set the container's CPU shares, CPU quota and memory limits."""
     limits: Json = {}
-    cpus = settings.weighed_cpus if settings.shared_group else settings.cpus
-    if settings.has_cpu_weight:
-        limits["CpuShares"] = shares_for_line(cpus)
+    cpus = settings.cpus_for_weight if settings.shared_group else settings.cpus
+    if settings.needs_exact_cpu_weight:
+        limits["CpuShares"] = shares_for_linear_conversion(cpus)
     elif cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * cpus), MIN_CPU_SHARES)
 
@@ -320,7 +320,7 @@ def build_limits(settings: ContainerPlace, cpus_limit: float | None = None, mem_
     return limits
 
 
-def _format_volume(volume: Volume, settings: ContainerPlace) -> str:
+def _format_volume(volume: Volume, settings: ContainerSettings) -> str:
     """Return a volume in the syntax of `docker run --volume`. For an anonymous volume, that is just the target path."""
     target = posixpath.join(settings.mapped_sandbox, volume.container_path)
     source, options = volume.host_path, _mode(volume)
@@ -347,7 +347,7 @@ def _format_volume(volume: Volume, settings: ContainerPlace) -> str:
     return _format_path_bind(source, target, options, settings)
 
 
-def _format_path_bind(source: str, target: str, options: str, settings: ContainerPlace) -> str:
+def _format_path_bind(source: str, target: str, options: str, settings: ContainerSettings) -> str:
     """Return `source:target:options` for a bind mount. `source` is absolute on the host, or relative to the sandbox."""
     if ":" in source or ":" in target:
         raise RequestError(f"The path '{source if ':' in source else target}' of a volume has a colon")
@@ -355,13 +355,13 @@ def _format_path_bind(source: str, target: str, options: str, settings: Containe
         return f"{source}:{target}:{options}"
 
     root, path, mode = _locate_on_host(source, settings)
-    _refuse_link_out(root, path)
+    _refuse_escaping_link(root, path)
     if mode == "ro":
         options = options.replace("rw", "ro", 1)
     return f"{posixpath.join(root, path) if path else root}:{target}:{options}"
 
 
-def _locate_on_host(path: str, settings: ContainerPlace) -> tuple[str, str, str]:
+def _locate_on_host(path: str, settings: ContainerSettings) -> tuple[str, str, str]:
     """Find where a path in the container's sandbox is stored on the host.
 
     Returns a host directory, the path within that directory, and the mode "ro" or "rw". The directory is the sandbox,
@@ -379,7 +379,7 @@ def _locate_on_host(path: str, settings: ContainerPlace) -> tuple[str, str, str]
     return settings.sandbox, path, "rw"
 
 
-def _refuse_link_out(directory: str, path: str) -> None:
+def _refuse_escaping_link(directory: str, path: str) -> None:
     """Raise RequestError if `path` leads out of `directory` through a symbolic link.
 
     A fetched archive or a volume may contain a link to anywhere on the host, and the engine would mount the link's
@@ -436,4 +436,4 @@ def _apply_network(
     for mapping in docker.port_mappings:
         if not any(span.begin <= mapping.host_port <= span.end for span in port_ranges):
             raise RequestError(f"Port [{mapping.host_port}] not included in resources")
-        publish(body, mapping.container_port, str(mapping.host_port), (mapping.protocol or "tcp").lower())
+        publish_port(body, mapping.container_port, str(mapping.host_port), (mapping.protocol or "tcp").lower())

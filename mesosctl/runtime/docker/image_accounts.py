@@ -7,7 +7,7 @@ import tarfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from mesosctl.runtime.docker.create import LABEL_AGENT, ContainerPlace
+from mesosctl.runtime.docker.create import LABEL_AGENT, ContainerSettings
 from mesosctl.runtime.docker.engine import Engine
 from mesosctl.runtime.process.user import ROOT, Ids
 
@@ -60,7 +60,7 @@ class ImageAccounts(NamedTuple):
         return uids[-_MAX_SERVICE_UIDS:]
 
 
-async def read_accounts(engine: Engine, image: str, settings: ContainerPlace) -> ImageAccounts:
+async def read_accounts(engine: Engine, image: str, settings: ContainerSettings) -> ImageAccounts:
     """Read the users and groups of an image. Raises EngineError.
 
     The engine gives access only to the files of containers, not of images. So a temporary container is created, but

@@ -17,7 +17,7 @@ from typing import Any
 from mesosctl.runtime.protocol.basics import Parameter
 
 Json = dict[str, Any]
-Reader = Callable[[str], Any]
+OptionParser = Callable[[str], Any]
 """Converts an option's text into the value that the engine expects. Raises ValueError."""
 
 _REFUSED = {"cidfile", "d", "detach", "name", "restart", "rm", "sig-proxy"}
@@ -104,7 +104,7 @@ def _read_host_file(name: str) -> str:
         raise ValueError(f"{name} is not UTF-8 text") from None
 
 
-_LIST_OPTIONS: dict[str, tuple[str, Reader]] = {
+_LIST_OPTIONS: dict[str, tuple[str, OptionParser]] = {
     "env": ("Env", str),
     "volume": ("HostConfig.Binds", str),
     "cap-add": ("HostConfig.CapAdd", str),
@@ -130,7 +130,7 @@ _MAP_OPTIONS = {
     "sysctl": "HostConfig.Sysctls",
 }
 """The options whose value is NAME=VALUE. Each maps to the dotted path of the object that collects the pairs."""
-_SINGLE_VALUE_OPTIONS: dict[str, tuple[str, Reader]] = {
+_SINGLE_VALUE_OPTIONS: dict[str, tuple[str, OptionParser]] = {
     "hostname": ("Hostname", str),
     "domainname": ("Domainname", str),
     "user": ("User", str),
@@ -244,10 +244,10 @@ def _apply_publish(body: Json, value: str) -> None:
     address, host_port, container_port = ("", "", *ports.rsplit(":", 2))[-3:]
     if not container_port.isdigit() or (host_port and not host_port.isdigit()):
         raise ValueError(f"'{value}' is not a mapping of one port")
-    publish(body, int(container_port), host_port, protocol or "tcp", address)
+    publish_port(body, int(container_port), host_port, protocol or "tcp", address)
 
 
-def publish(body: Json, container_port: int, host_port: str, protocol: str, address: str = "") -> None:
+def publish_port(body: Json, container_port: int, host_port: str, protocol: str, address: str = "") -> None:
     """Add a mapping from `host_port` to `container_port` to the body. An empty `host_port` means any free port."""
     port = f"{container_port}/{protocol}"
     body.setdefault("ExposedPorts", {})[port] = {}

@@ -349,7 +349,7 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
         tls = await self.tls.choose_settings(self.host, self.port)
         if tls is None:
             return await asyncio.open_connection(self.host, self.port)
-        name = tls.name(self.name) or self.host
+        name = tls.choose_expected_name(self.name) or self.host
         return await asyncio.open_connection(self.host, self.port, ssl=tls.context, server_hostname=name)
 
     def format_request_head(self, path: str, body: bytes, headers: str) -> bytes:
@@ -368,7 +368,7 @@ def parse_agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
     tls = load_client_tls(environment)
     choice = TlsChoice(
         tls,
-        asks_first=False,
+        probes_first=False,
         read_again=(lambda: load_client_tls(_read_current_tls_variables(environment))) if tls else None,
     )
     return AgentEndpoint(

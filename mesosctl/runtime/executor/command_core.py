@@ -71,7 +71,7 @@ class CommandExecutor:
                 self._framework = event.subscribed.framework_info
                 self._reports.on_subscribed()
                 if self._task:
-                    self._task.agent_found()
+                    self._task.on_agent_reconnected()
             case Event.Type.LAUNCH if event.launch and self._task is None:
                 self._launch(event.launch.task)
             case Event.Type.KILL if event.kill and self._task and event.kill.task_id == self._task.info.task_id:
@@ -80,7 +80,7 @@ class CommandExecutor:
             case Event.Type.ACKNOWLEDGED if event.acknowledged:
                 self._reports.on_acknowledged(event.acknowledged.task_id.value, event.acknowledged.uuid)
                 # Exit once the task has ended and no status is waiting for its acknowledgement.
-                if self._task and not self._task.is_alive and not self._reports.waiting:
+                if self._task and not self._task.is_alive and not self._reports.has_unacknowledged:
                     self._effects.stop()
             case Event.Type.SHUTDOWN | Event.Type.ERROR:
                 self._shut_down()
@@ -90,7 +90,7 @@ class CommandExecutor:
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""
         if self._task:
-            self._task.agent_lost()
+            self._task.on_agent_lost()
 
     def abandoned(self) -> None:
         """Kill the task and exit, because the agent is gone for good or does not know this executor."""
@@ -127,12 +127,12 @@ class CommandExecutor:
     def on_stop_signal_pending(self) -> None:
         """Suspend the task's grace period, because the stop signal has not reached the command yet."""
         assert self._task is not None
-        self._task.stop_signal_pending()
+        self._task.on_stop_signal_pending()
 
     def on_stop_signal_delivered(self) -> None:
         """Start the task's grace period, now that the stop signal has reached the command."""
         assert self._task is not None
-        self._task.stop_signal_delivered()
+        self._task.on_stop_signal_delivered()
 
     def on_exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """Report that the command has exited. `status` is encoded as by waitpid(2).
@@ -160,7 +160,7 @@ class CommandExecutor:
             # that.
             max_grace_seconds = max(0.0, self._shutdown_grace_seconds - SHUTDOWN_MARGIN_SECONDS)
             self._task.kill(min(self._task.grace_seconds, max_grace_seconds))
-        elif self._is_abandoned or not self._reports.waiting:
+        elif self._is_abandoned or not self._reports.has_unacknowledged:
             self._effects.stop()
 
     def _stop_if_abandoned(self) -> None:

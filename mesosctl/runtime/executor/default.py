@@ -126,7 +126,7 @@ class DefaultProgram(AgentLink):
         The checks run through the agent. While the agent is unreachable, a check counts as not tried, instead of as
         failed.
         """
-        run = partial(self._run_within, container_id)
+        run = partial(self._run_check_command, container_id)
         return IndirectProber(run, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_AGENT)
 
     async def run(self) -> None:
@@ -170,7 +170,9 @@ class DefaultProgram(AgentLink):
             result = answer.wait_nested_container if answer else None
             return result.exit_status if result else None
 
-    async def _run_within(self, parent: ContainerID, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
+    async def _run_check_command(
+        self, parent: ContainerID, command: CommandInfo, running: asyncio.Event
+    ) -> int | NotTried:
         """Run a check's command inside the container `parent`, and return its exit code.
 
         Return `NotTried.NO_AGENT` if the agent is unreachable. Raises ValueError if the agent refuses the command or

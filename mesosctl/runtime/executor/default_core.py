@@ -77,7 +77,7 @@ class _Member:
     """Why the launch failed, or None if it has not failed."""
 
     @property
-    def is_settled(self) -> bool:
+    def has_finished_launching(self) -> bool:
         """Whether the launch has finished, successfully or not."""
         return self.is_launched or self.problem is not None
 
@@ -118,7 +118,7 @@ class DefaultExecutor:
                 self._container_id = event.subscribed.container_id
                 self._reports.on_subscribed()
                 for member in self._members.values():
-                    member.life.agent_found()
+                    member.life.on_agent_reconnected()
             case Event.Type.LAUNCH_GROUP if event.launch_group:
                 self._launch(event.launch_group.task_group.tasks)
             case Event.Type.KILL if event.kill:
@@ -135,7 +135,7 @@ class DefaultExecutor:
     def disconnected(self) -> None:
         """Handle the loss of the connection to the agent, which may be temporary."""
         for member in self._members.values():
-            member.life.agent_lost()
+            member.life.on_agent_lost()
 
     def abandoned(self) -> None:
         """Exit, because the agent is gone for good or does not know this executor.
@@ -162,11 +162,11 @@ class DefaultExecutor:
 
     def on_stop_signal_pending(self, container_id: ContainerID) -> None:
         """Suspend a task's grace period, because the stop signal has not reached its container yet."""
-        self._members_by_container[container_id.value].life.stop_signal_pending()
+        self._members_by_container[container_id.value].life.on_stop_signal_pending()
 
     def on_stop_signal_delivered(self, container_id: ContainerID) -> None:
         """Start a task's grace period, now that the stop signal has reached its container."""
-        self._members_by_container[container_id.value].life.stop_signal_delivered()
+        self._members_by_container[container_id.value].life.on_stop_signal_delivered()
 
     def on_exited(self, container_id: ContainerID, status: int) -> None:
         """Report that a task's container has exited. `status` is encoded as by waitpid(2)."""
@@ -204,7 +204,7 @@ class DefaultExecutor:
 
         If any launch failed, kill the group's other tasks instead.
         """
-        if not all(member.is_settled for member in group.members):
+        if not all(member.has_finished_launching for member in group.members):
             return
 
         failed = [member for member in group.members if member.problem is not None]
@@ -246,7 +246,7 @@ class DefaultExecutor:
 
     def _stop_if_done(self) -> None:
         """Exit if all tasks have ended and their updates are acknowledged."""
-        if any(member.life.is_alive for member in self._members.values()) or self._reports.waiting:
+        if any(member.life.is_alive for member in self._members.values()) or self._reports.has_unacknowledged:
             return
         # An executor that has not had any task yet keeps waiting, unless it was told to shut down.
         if self._members or self._shutting_down:

@@ -5,7 +5,7 @@ also run a framework's own ("custom") executor in a container. It then only star
 exits with the container's exit status.
 
 The agent chooses settings for the container, such as its name, sandbox and limits, and passes them in an environment
-variable. They are decoded into a `ContainerPlace`, which is called `place` below.
+variable. They are decoded into a `ContainerSettings`, which is called `place` below.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ import msgspec
 
 from mesosctl.runtime.container_info import limit_of
 from mesosctl.runtime.docker.container import DockerContainer
-from mesosctl.runtime.docker.create import ContainerPlace, create_request
+from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
 from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import IndirectProber
@@ -44,7 +44,7 @@ class DockerProcess:
     """Runs a task's container in the background, and reports its start and exit to the `CommandExecutor`."""
 
     def __init__(
-        self, place: ContainerPlace, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
+        self, place: ContainerSettings, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
     ) -> None:
         self._place = place
         self._executor = executor
@@ -96,12 +96,14 @@ class DockerProcess:
             log(str(error))
 
 
-def build_task_request(place: ContainerPlace, task: TaskInfo) -> Json:
+def build_task_request(place: ContainerSettings, task: TaskInfo) -> Json:
     """Return the body of the call that creates a task's container. Raises ValueError if the task is invalid."""
     if task.container is None:
         raise ValueError("The task has no container")
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
-    request = create_request(place, task.container, task.command or CommandInfo(shell=False), task.resources, limits)
+    request = build_create_request(
+        place, task.container, task.command or CommandInfo(shell=False), task.resources, limits
+    )
 
     # The engine may stop the container by itself, for example when the engine restarts without live-restore. Make the
     # engine wait for the task's grace period in that case, if that is longer than Docker's default.
@@ -126,10 +128,13 @@ class DockerProgram(CommandProgram):
     def prober(self) -> IndirectProber:
         address = self._docker.container.address
         return IndirectProber(
-            self._run_within, lambda problem: log(f"A check had no result: {problem}"), NotTried.NO_ENGINE, address
+            self._run_check_command,
+            lambda problem: log(f"A check had no result: {problem}"),
+            NotTried.NO_ENGINE,
+            address,
         )
 
-    async def _run_within(self, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
+    async def _run_check_command(self, command: CommandInfo, running: asyncio.Event) -> int | NotTried:
         """Run a check's command in the container, and return its exit code, or `NO_ENGINE` if the engine is down."""
         try:
             return await self._docker.container.execute(command, running)
@@ -146,15 +151,15 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
     variables["MESOS_DIRECTORY"] = place.mapped_sandbox
     assert info.container is not None
-    request = create_request(place, info.container, command, info.resources, environment=variables)
+    request = build_create_request(place, info.container, command, info.resources, environment=variables)
     ended = await DockerContainer(Engine(place.socket), place).run(request, lambda report: None)
     log(ended.message)
     return os.waitstatus_to_exitcode(ended.status)
 
 
-def _read_place(environment: Mapping[str, str]) -> ContainerPlace:
+def _read_place(environment: Mapping[str, str]) -> ContainerSettings:
     """Decode the container settings that the agent has put into the environment."""
-    return msgspec.json.decode(environment[DOCKER_SETTINGS_VARIABLE], type=ContainerPlace)
+    return msgspec.json.decode(environment[DOCKER_SETTINGS_VARIABLE], type=ContainerSettings)
 
 
 def main() -> None:

@@ -26,13 +26,13 @@ import msgspec
 from mesosctl.runtime.certificates import defer_loading_certificates
 from mesosctl.runtime.executor.program import main as executor_main
 from mesosctl.runtime.executor.warm_up import warm_up
-from mesosctl.runtime.fetcher.plan import PLAN
+from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE
 from mesosctl.runtime.process.processes import (
     adopt_orphans,
     children_of_self,
     find_descendants,
     is_alive,
-    sandbox_of,
+    read_sandbox_of,
     signal_all,
 )
 from mesosctl.runtime.process.spawn import (
@@ -68,7 +68,7 @@ WARM_UP_AT_REQUEST = 4
 The warm-up runs the executor code a few times, so that Python optimizes it before further executors are forked. That
 pays off only with this many executors or more. Many agents, in tests and on small hosts, run fewer.
 """
-_VARIABLES_READ_FROM_OS_ENVIRON = (PLAN, EXECUTOR_KIND_VARIABLE, DOCKER_SETTINGS_VARIABLE)
+_VARIABLES_READ_FROM_OS_ENVIRON = (PLAN_VARIABLE, EXECUTOR_KIND_VARIABLE, DOCKER_SETTINGS_VARIABLE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
 
 The variables select the fetcher, the default executor and the Docker executor, respectively. The command executor does
@@ -215,7 +215,7 @@ def _belongs_to(pid: int, executor_pid: int, directory: str) -> bool:
     It does if it is in the executor's session, or if its environment names `directory`, the executor's sandbox.
     """
     try:
-        return os.getsid(pid) == executor_pid or sandbox_of(pid) == directory
+        return os.getsid(pid) == executor_pid or read_sandbox_of(pid) == directory
     except OSError:
         return False
 
@@ -259,8 +259,8 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
         if not request.environment.keys().isdisjoint(_VARIABLES_READ_FROM_OS_ENVIRON):
             os.environ.clear()
             os.environ.update(request.environment)
-        # The variable `PLAN` selects the fetcher, and lists the URIs to download into the sandbox.
-        if PLAN in request.environment:
+        # The variable `PLAN_VARIABLE` selects the fetcher, and lists the URIs to download into the sandbox.
+        if PLAN_VARIABLE in request.environment:
             # Imported only here, so that its dependencies are loaded only when there is something to fetch.
             from mesosctl.runtime.fetcher import program as fetcher
 

@@ -197,7 +197,7 @@ class TaskLife:
         self._kill_grace = grace_seconds
         self._schedule_sigkill()
 
-    def stop_signal_pending(self) -> None:
+    def on_stop_signal_pending(self) -> None:
         """Suspend the grace period until `on_stop_signal_delivered` is called.
 
         Some executors send SIGTERM through the agent or the Docker engine, which may be unavailable for a while. The
@@ -206,7 +206,7 @@ class TaskLife:
         self._is_signal_pending = True
         self._schedule_sigkill()
 
-    def stop_signal_delivered(self) -> None:
+    def on_stop_signal_delivered(self) -> None:
         """Start the grace period, now that SIGTERM has reached the command."""
         self._is_signal_pending = False
         self._grace_started_at = self._clock.monotonic()
@@ -226,14 +226,14 @@ class TaskLife:
             self._exceeded_grace = self._kill_grace
         self._command.signal(signal.SIGKILL)
 
-    def agent_lost(self) -> None:
+    def on_agent_lost(self) -> None:
         """Pause the checks while the agent is unreachable.
 
         Nobody would receive the results of the checks, and some checks need the agent to run.
         """
         self._stop_checks()
 
-    def agent_found(self) -> None:
+    def on_agent_reconnected(self) -> None:
         """Resume the checks after the executor has reconnected to the agent."""
         if self._checks and self._is_running and not self.is_killed:
             self._checks.resume()
@@ -355,7 +355,7 @@ class Reports:
         """The ids of the tasks for which the agent has acknowledged at least one status."""
 
     @property
-    def waiting(self) -> bool:
+    def has_unacknowledged(self) -> bool:
         """Whether some statuses are not acknowledged yet."""
         return bool(self._unacknowledged)
 

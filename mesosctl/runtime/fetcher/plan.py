@@ -11,11 +11,11 @@ import msgspec
 
 from mesosctl.runtime.secret_values import without_login
 
-PLAN = "MESOSCTL_FETCHER_PLAN"
+PLAN_VARIABLE = "MESOSCTL_FETCHER_PLAN"
 """The environment variable that holds the plan as JSON. If it is set, the forked process becomes the fetcher instead of
 an executor.
 """
-HERE = "."
+WORKING_DIRECTORY = "."
 """The value of `Plan.directory` that stands for the fetcher's working directory, which is the task's sandbox.
 
 An absolute path might fail, because the task's user may not have access to the directories above the sandbox.

@@ -16,7 +16,7 @@ import msgspec
 
 from mesosctl.runtime.fetcher.archives import extract, is_archive
 from mesosctl.runtime.fetcher.download import download
-from mesosctl.runtime.fetcher.plan import PLAN, FetchError, Item, Plan, basename
+from mesosctl.runtime.fetcher.plan import PLAN_VARIABLE, FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.tree import SandboxTree
 from mesosctl.runtime.process.user import become_user
 from mesosctl.runtime.secret_values import without_login
@@ -73,7 +73,7 @@ def main(environment: Mapping[str, str]) -> None:
 
     Exits with status 1 if something could not be fetched. The last line on standard error then says why.
     """
-    plan = msgspec.json.decode(environment[PLAN], type=Plan)
+    plan = msgspec.json.decode(environment[PLAN_VARIABLE], type=Plan)
     for module in _MODULES_TO_PRELOAD:
         importlib.import_module(module)
 

@@ -191,7 +191,7 @@ class Flags:
         }
 
     @classmethod
-    def accepted_declarations(cls) -> dict[str, Declaration]:
+    def ignored_declarations(cls) -> dict[str, Declaration]:
         """Return a declaration for each flag that is accepted but has no effect, by name."""
         return {
             name: Declaration(name, SWITCH_TEXT if name in cls.ACCEPTED_SWITCHES else TEXT, ignored.default, "")
@@ -218,7 +218,7 @@ def load(flags_class: type[F], arguments: Sequence[str], environment: Mapping[st
     FlagError if a value is not valid or a required flag is missing.
     """
     style = flags_class.STYLE
-    declared = flags_class.declarations() | flags_class.accepted_declarations()
+    declared = flags_class.declarations() | flags_class.ignored_declarations()
     by_former_name = {name: declared[current_name] for name, current_name in flags_class.OLDER.items()}
     given, warnings = style.collect_given_flags(declared | by_former_name, arguments, environment)
 

@@ -149,7 +149,7 @@ def choice(*words: str) -> FlagKind[str]:
     return FlagKind(read, str)
 
 
-def limits_of(known: Collection[InputLimit]) -> FlagKind[ServerLimits]:
+def make_limits_kind(known: Collection[InputLimit]) -> FlagKind[ServerLimits]:
     """Return the type of a flag that changes a server's limits on requests, such as `instances=20000,ports=500`.
 
     `known` lists the limits that the flag may change.

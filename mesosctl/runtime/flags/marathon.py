@@ -26,7 +26,7 @@ from mesosctl.runtime.flags.base import (
     required,
     unsupported,
 )
-from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, limits_of
+from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, make_limits_kind
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
@@ -321,7 +321,7 @@ class MarathonFlags(Flags):
         SWITCH, "false", "Accept a leader's certificate even if its host name does not match."
     )
     limits: ServerLimits = flag(
-        limits_of(MARATHON_LIMITS), "", "Limits on definitions to change, such as instances=20000,ports=500."
+        make_limits_kind(MARATHON_LIMITS), "", "Limits on definitions to change, such as instances=20000,ports=500."
     )
     local_port_max: int = flag(INTEGER, "20000", "Assigned service ports are lower than this one.")
     local_port_min: int = flag(INTEGER, "10000", "Lowest service port that is assigned.")

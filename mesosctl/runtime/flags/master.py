@@ -23,7 +23,7 @@ from mesosctl.runtime.flags.kinds import (
     SWITCH,
     TEXT,
     ZOOKEEPER,
-    limits_of,
+    make_limits_kind,
 )
 from mesosctl.runtime.flags.mesos import COMMON_IGNORED_FLAGS, NO_MODULES_REASON, MesosFlags
 from mesosctl.runtime.protocol.basics import DomainInfo
@@ -121,7 +121,7 @@ class MasterFlags(MesosFlags):
     http_authenticators: str = flag(TEXT, "basic", "How operators are authenticated: basic.")
     http_framework_authenticators: str | None = optional(TEXT, "How frameworks are authenticated: basic.")
     limits: ServerLimits | None = optional(
-        limits_of(MASTER_LIMITS), "Limits on calls to change, such as tasks=5000,roles=2000."
+        make_limits_kind(MASTER_LIMITS), "Limits on calls to change, such as tasks=5000,roles=2000."
     )
     max_agent_ping_timeouts: int = flag(INTEGER, "5", "Missed pings after which an agent counts as unreachable.")
     max_completed_frameworks: int = flag(INTEGER, "50", "How many finished frameworks are remembered.")

@@ -151,7 +151,7 @@ class Executor:
         """Wait until the agent has acknowledged all statuses, but at most `ACKNOWLEDGE_SECONDS`."""
         try:
             async with asyncio.timeout(ACKNOWLEDGE_SECONDS):
-                while self._status_updates.waiting:
+                while self._status_updates.has_unacknowledged:
                     self._arrived.clear()
                     await self._arrived.wait()
         except TimeoutError:

@@ -71,7 +71,7 @@ class Session:
         self.info = info
         self.subscribed = False
         self._clock = clock
-        self._network = outside
+        self._outside = outside
         self._suppressed: set[str] = set()
         """The roles for which the framework wants no offers."""
         self._offer_constraints: OfferConstraints | None = None
@@ -160,7 +160,7 @@ class Session:
         return self.info.roles or (self.info.role or "*",)
 
     def _send_reconcile_call(self, tasks: tuple[Asked, ...]) -> None:
-        self._network.send(Call(type=Call.Type.RECONCILE, framework_id=self.info.id, reconcile=Call.Reconcile(tasks)))
+        self._outside.send(Call(type=Call.Type.RECONCILE, framework_id=self.info.id, reconcile=Call.Reconcile(tasks)))
 
     def _restart_watchdog(self) -> None:
         """Restart the timer that forces a reconnection if the master misses too many heartbeats."""
@@ -168,5 +168,5 @@ class Session:
             self._watchdog.cancel()
         seconds = self._heartbeat_seconds * MISSED_HEARTBEATS
         self._watchdog = self._clock.after(
-            seconds, lambda: self._network.reconnect(f"The master sent nothing for {seconds:g} s")
+            seconds, lambda: self._outside.reconnect(f"The master sent nothing for {seconds:g} s")
         )

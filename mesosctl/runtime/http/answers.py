@@ -15,7 +15,7 @@ from typing import NamedTuple
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.http.long_bodies import Parts, PartsPayload, compress, length
+from mesosctl.runtime.http.long_bodies import Parts, PartsPayload, compress, sum_lengths
 
 GZIP_MINIMUM_BYTES = 1024
 """The smallest body that is compressed, as in Apache Mesos."""
@@ -73,7 +73,7 @@ def json_response(request: web.Request, value: object) -> web.Response:
 
     If the request has `?jsonp=NAME`, the body is a JavaScript call of that function instead.
     """
-    body, content_type = as_json(request, value)
+    body, content_type = encode_json_body(request, value)
     return body_response(request, b"".join(body), content_type)
 
 
@@ -82,7 +82,7 @@ async def long_response(request: web.Request, body: Parts, content_type: str) ->
 
     A large body is compressed in a thread, or written in blocks, so that the event loop keeps running.
     """
-    if (size := length(body)) < _LARGE_BODY_BYTES:
+    if (size := sum_lengths(body)) < _LARGE_BODY_BYTES:
         return body_response(request, b"".join(body), content_type)
     if _accepts_gzip(request):
         return _compressed_response(await asyncio.to_thread(compress, body, _GZIP_LEVEL), content_type)
@@ -96,7 +96,7 @@ def body_response(request: web.Request, body: bytes, content_type: str, status: 
     return web.Response(status=status, body=body, headers={hdrs.CONTENT_TYPE: content_type})
 
 
-def as_json(request: web.Request, value: object) -> tuple[Parts, str]:
+def encode_json_body(request: web.Request, value: object) -> tuple[Parts, str]:
     """Encode `value` as JSON, or as JSONP if the request asks for that, and return the body and its content type."""
     body = value.json if isinstance(value, Encoded) else (_json.encode(value),)
     callback = request.query.get("jsonp")

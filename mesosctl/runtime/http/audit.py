@@ -39,7 +39,7 @@ _READ_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})
 
 
 @dataclass
-class _Attempt:
+class _AuditEntry:
     """The audit entry of one request, which is filled in while the request is handled."""
 
     audit: AuditLog
@@ -60,7 +60,7 @@ class _Attempt:
             self.audit.record(self.login, self.address, self.action, self.target, result, proven=self.proven)
 
 
-_ATTEMPT = web.RequestKey("audit", _Attempt)
+_AUDIT_ENTRY = web.RequestKey("audit", _AuditEntry)
 
 
 class AuditLog:
@@ -84,14 +84,14 @@ class AuditLog:
 
         @web.middleware
         async def audit(request: web.Request, handler: Handler) -> web.StreamResponse:
-            entry = _Attempt(
+            entry = _AuditEntry(
                 audit=self,
                 address=request.remote,
                 action=request.method,
                 target=request.path,
                 changes=request.method not in _READ_METHODS,
             )
-            request[_ATTEMPT] = entry
+            request[_AUDIT_ENTRY] = entry
 
             status = 500
             try:
@@ -182,7 +182,7 @@ def amend_audit_entry(
     With `changes=False`, the request is logged only if it is refused. If another server has forwarded the request, pass
     the original client's `address`.
     """
-    if entry := request.get(_ATTEMPT):
+    if entry := request.get(_AUDIT_ENTRY):
         entry.action = action or entry.action
         entry.target = entry.target if target is None else target
         entry.changes = entry.changes if changes is None else changes
@@ -191,17 +191,17 @@ def amend_audit_entry(
 
 def set_audit_user(request: web.Request, login: str, *, proven: bool = True) -> None:
     """Record the caller's user name in the audit entry. `proven` is false until the password has been checked."""
-    if entry := request.get(_ATTEMPT):
+    if entry := request.get(_AUDIT_ENTRY):
         entry.login, entry.proven = login, proven
 
 
 def skip_audit(request: web.Request) -> None:
     """Keep a request out of the log. This is for a request that was forwarded to another server, which logs it."""
-    if entry := request.get(_ATTEMPT):
+    if entry := request.get(_AUDIT_ENTRY):
         entry.logged = True
 
 
 def log_now(request: web.Request, result: AuditResult = "done") -> None:
     """Log a request now, without waiting for its handler to return. A handler that streams its response needs this."""
-    if entry := request.get(_ATTEMPT):
+    if entry := request.get(_AUDIT_ENTRY):
         entry.finish(result)

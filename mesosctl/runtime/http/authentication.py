@@ -34,7 +34,7 @@ from mesosctl.shared.logins import LoginEntry
 log = logging.getLogger(__name__)
 
 
-class Access(Enum):
+class Realm(Enum):
     """The realm of a route. The value is the last part of the realm's name, as in `mesos-master-readonly`."""
 
     READ = "readonly"
@@ -44,10 +44,10 @@ class Access(Enum):
     AGENT = "agent"
 
 
-_ACCESS_BY_PATH = {
-    "/api/v1/scheduler": Access.SCHEDULER,
-    "/api/v1/executor": Access.EXECUTOR,
-    "/internal/agent": Access.AGENT,
+_REALM_BY_PATH = {
+    "/api/v1/scheduler": Realm.SCHEDULER,
+    "/api/v1/executor": Realm.EXECUTOR,
+    "/internal/agent": Realm.AGENT,
 }
 _EXECUTOR_PATHS = frozenset({"/api/v1/executor", "/api/v1"})
 """The routes that executors may use. The default executor starts its tasks through the operator API."""
@@ -88,7 +88,7 @@ def basic_header(credential: Credential) -> str:
     return "Basic " + b64encode(pair.encode()).decode()
 
 
-def access_of(path: str, program: str) -> Access | None:
+def find_realm(path: str, program: str) -> Realm | None:
     """Return the realm of a route, or None if the route is public.
 
     `program` is "master" or "agent". `path` must not include the optional prefix of the program's routes: pass `/state`
@@ -96,10 +96,10 @@ def access_of(path: str, program: str) -> Access | None:
     """
     if path in PUBLIC[program]:
         return None
-    if path in _ACCESS_BY_PATH:
-        return _ACCESS_BY_PATH[path]
+    if path in _REALM_BY_PATH:
+        return _REALM_BY_PATH[path]
     # `READ_ONLY_ROUTES` lists the routes that only read, whatever the HTTP method.
-    return Access.READ if _remove_legacy_suffix(path) in READ_ONLY_ROUTES else Access.WRITE
+    return Realm.READ if _remove_legacy_suffix(path) in READ_ONLY_ROUTES else Realm.WRITE
 
 
 def _remove_legacy_suffix(path: str) -> str:
@@ -119,7 +119,7 @@ class Authentication:
         self,
         program: str,
         prefix: str,
-        required: Collection[Access],
+        required: Collection[Realm],
         logins: Logins,
         acls: Acls | None = None,
         tokens: Authenticator | None = None,
@@ -153,8 +153,8 @@ class Authentication:
                 return await handler(request)
 
             path = route.resource.canonical.removeprefix(self._prefix)
-            realm = access_of(path, self._program)
-            if realm is not Access.WRITE:
+            realm = find_realm(path, self._program)
+            if realm is not Realm.WRITE:
                 # Only routes of the realm `readwrite` are audited as changes. The others are public, or only read, or
                 # serve the cluster's own schedulers, executors and agents.
                 amend_audit_entry(request, changes=False)
@@ -179,15 +179,15 @@ class Authentication:
             route_name = _remove_legacy_suffix(path) if only_reads else f"{route.method} {path}"
             if login and not may_use(login, route_name):
                 raise permit.make_refusal(f"use {request.method} {path}")
-            self._check_path(path, permit)
+            self._check_endpoint_acl(path, permit)
             return await handler(request)
 
         return authenticate
 
-    async def _identify_caller(self, request: web.Request, path: str, realm: Access) -> Principal | None:
+    async def _identify_caller(self, request: web.Request, path: str, realm: Realm) -> Principal | None:
         """Return the user or executor that sent a request, or None if it has no valid credentials."""
         header = request.headers.get(hdrs.AUTHORIZATION, "")
-        if realm is not Access.EXECUTOR:
+        if realm is not Realm.EXECUTOR:
             login = self._read_delegated_login(request, header) or await self._logins.authenticate(request)
             if login:
                 return Principal(login.name, login=login)
@@ -220,17 +220,17 @@ class Authentication:
         set_login(request, delegated.login)
         return delegated.login
 
-    def _make_challenge(self, request: web.Request, path: str, realm: Access) -> web.Response:
+    def _make_challenge(self, request: web.Request, path: str, realm: Realm) -> web.Response:
         """Return the 401 response, which lists the authentication schemes that the route accepts."""
-        if realm is Access.SCHEDULER:
+        if realm is Realm.SCHEDULER:
             log.warning("Refusing a framework at %s: it has no valid credential", request.remote)
-        schemes = [] if realm is Access.EXECUTOR else ["Basic"]
+        schemes = [] if realm is Realm.EXECUTOR else ["Basic"]
         if self._tokens and path in _EXECUTOR_PATHS:
             schemes.append(self._tokens.scheme)
         challenge = ", ".join(f'{scheme} realm="mesos-{self._program}-{realm.value}"' for scheme in schemes)
         return text_response(401, "401 Unauthorized.", {hdrs.WWW_AUTHENTICATE: challenge})
 
-    def _check_path(self, path: str, permit: Permit) -> None:
+    def _check_endpoint_acl(self, path: str, permit: Permit) -> None:
         """Raise Refusal (403) if the access control lists deny the caller this whole endpoint."""
         # Both endpoints serve the same metrics, so the same rule applies.
         path = "/metrics/snapshot" if path == "/metrics/prometheus" else path
@@ -252,7 +252,7 @@ def principal_of(request: web.Request) -> Principal | None:
     return request.get(_PRINCIPAL)
 
 
-def check_basic(names: str | None, logins: Logins, realm: str) -> None:
+def validate_basic_authentication(names: str | None, logins: Logins, realm: str) -> None:
     """Raise ValueError unless HTTP basic authentication can work for a realm.
 
     `names` is the value of a flag that lists authenticators, separated by commas. Only `basic` may be listed, and some

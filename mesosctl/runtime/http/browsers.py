@@ -180,7 +180,7 @@ class BrowserCheck:
         if not (self._is_server_name(host, known_hosts) or host == await self._look_up_own_name(request)):
             raise _make_refusal(f"Browsers may not use this server under the name '{host}'.", host)
 
-        if ANY_ORIGIN in self._allowed_origins or self._is_harmless(request, known_hosts):
+        if ANY_ORIGIN in self._allowed_origins or self._is_safe_read_or_from_own_page(request, known_hosts):
             return
         source = parse_web_origin(origin or request.headers.get(hdrs.REFERER) or _NULL_ORIGIN)
         if source.host == _NULL_ORIGIN:
@@ -202,7 +202,7 @@ class BrowserCheck:
             return any(origin.host == host for origin in known_hosts)
         return True
 
-    def _is_harmless(self, request: web.Request, known_hosts: frozenset[WebOrigin]) -> bool:
+    def _is_safe_read_or_from_own_page(self, request: web.Request, known_hosts: frozenset[WebOrigin]) -> bool:
         """Check whether a request changes nothing, or comes from a page of this server."""
         headers = request.headers
         unsafe_read = _is_unsafe_read(request)

@@ -14,9 +14,9 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http import prometheus
 from mesosctl.runtime.http.answers import (
-    as_json,
     body_response,
     empty_response,
+    encode_json_body,
     long_response,
     pause_garbage_collection,
     text_response,
@@ -47,16 +47,16 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
         # collector is resumed before any `await`, so that other requests are not affected.
         with pause_garbage_collection():
             content = view(request)
-            body_and_type = None if isawaitable(content) else as_json(request, content)
+            body_and_type = None if isawaitable(content) else encode_json_body(request, content)
         if isawaitable(content):
-            body_and_type = as_json(request, await content)
+            body_and_type = encode_json_body(request, await content)
         assert body_and_type is not None
         return await long_response(request, *body_and_type)
 
     return web.route(hdrs.METH_ANY, path, handler)
 
 
-def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
+def add_json_aliases(routes: Iterable[web.RouteDef], *paths: str) -> list[web.RouteDef]:
     """Return `routes`, plus an alias with the suffix `.json` for each of `paths`.
 
     Before Mesos 1.8, these endpoints also had such names: `/state.json` for `/state`.
@@ -101,7 +101,7 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
         view_route("/system/stats.json", lambda request: system_stats()),
         web.route(hdrs.METH_ANY, "/logging/toggle", toggle),
         routing_table_route(),
-        *with_older_names(files, *(route.path for route in files)),
+        *add_json_aliases(files, *(route.path for route in files)),
     ]
 
 

@@ -40,7 +40,7 @@ Without this grace period, the agents would be disconnected when they all connec
 _MAX_EVICTED_AT_ONCE = 64
 _WARNING_INTERVAL_SECONDS = 60.0
 """The minimum interval between two warnings about closed connections."""
-_TRUST: web.RequestKey[Callable[[], None]] = web.RequestKey("trust")
+_LIFT_LIMITS: web.RequestKey[Callable[[], None]] = web.RequestKey("trust")
 """The key under which a request stores the function that lifts the limits from its connection."""
 
 
@@ -88,7 +88,7 @@ class _AnonymousConnection:
 
 def lift_connection_limits(request: web.Request) -> None:
     """Lift the limits from the connection of a request that has passed authentication."""
-    if lift := request.get(_TRUST):
+    if lift := request.get(_LIFT_LIMITS):
         lift()
 
 
@@ -125,7 +125,7 @@ class Connections:
                 # would keep the 256 kB buffer of a closed TLS connection alive until the next garbage collection. On a
                 # master, collections are rare.
                 transport = request.transport
-                request[_TRUST] = lambda: self.trust(transport)
+                request[_LIFT_LIMITS] = lambda: self.trust(transport)
             return await handler(request)
 
         async def on_response(request: web.Request, response: web.StreamResponse) -> None:

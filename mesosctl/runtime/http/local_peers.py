@@ -15,7 +15,7 @@ from typing import NamedTuple
 Endpoint = tuple[str, int]
 _UID, _INODE = 7, 9
 """Columns of /proc/net/tcp."""
-_READINGS = 3
+_READ_ATTEMPTS = 3
 """How often the tables are read, because the kernel may skip a line if a table changes while it is read."""
 
 
@@ -36,7 +36,7 @@ def find_local_peer(peer: Endpoint, own: Endpoint) -> LocalPeer | None:
     is_ipv6 = ":" in peer[0]
     tables = {"tcp6": ""} if is_ipv6 else {"tcp": "", "tcp6": "::ffff:"}
 
-    for table, prefix in [*tables.items()] * _READINGS:
+    for table, prefix in [*tables.items()] * _READ_ATTEMPTS:
         with suppress(OSError):  # no IPv6, or no file descriptor left
             text = Path("/proc/net", table).read_text(encoding="ascii")
             position = text.find(f" {_format_for_proc(prefix, peer)} {_format_for_proc(prefix, own)} ")

@@ -20,7 +20,7 @@ _GZIP_WBITS = 16 + zlib.MAX_WBITS
 """The value of zlib's `wbits` that selects the gzip format."""
 
 
-def length(parts: Parts) -> int:
+def sum_lengths(parts: Parts) -> int:
     return sum(map(len, parts))
 
 
@@ -56,7 +56,7 @@ class PartsPayload(Payload):
 
     def __init__(self, parts: Parts, content_type: str) -> None:
         super().__init__(parts, content_type=content_type)
-        self._size = length(parts)
+        self._size = sum_lengths(parts)
 
     def decode(self, encoding: str = "utf-8", errors: str = "strict") -> str:
         return b"".join(self._value).decode(encoding, errors)

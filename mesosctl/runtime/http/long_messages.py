@@ -12,22 +12,22 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, TypeVar, cast
 
-from mesosctl.runtime.http.long_bodies import Parts, length
-from mesosctl.runtime.http.pieces import Later, json_parts
+from mesosctl.runtime.http.long_bodies import Parts, sum_lengths
+from mesosctl.runtime.http.pieces import LazyList, json_parts
 from mesosctl.runtime.protocol.codec import MediaType, encode, prepare_protobuf
 from mesosctl.runtime.protocol.wire import WireMessage, fields, head
 
 T = TypeVar("T")
 M = TypeVar("M", bound=WireMessage)
-_prepared: set[type[WireMessage]] = set()
+_prepared_types: set[type[WireMessage]] = set()
 """The message types for which the protobuf codec has been prepared."""
 
 
 async def prepare_codec(message: type[WireMessage], media: MediaType) -> None:
     """Prepare the protobuf codec for a message type in a thread, so that its first use does not block."""
-    if media is MediaType.PROTOBUF and message not in _prepared:
+    if media is MediaType.PROTOBUF and message not in _prepared_types:
         await asyncio.to_thread(prepare_protobuf, message)
-        _prepared.add(message)
+        _prepared_types.add(message)
 
 
 def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
@@ -36,11 +36,11 @@ def make_lazy_list(view: Callable[[T], M], items: Iterable[T]) -> tuple[M, ...]:
     The result is really a `LazyList`, but is typed as a tuple so that it fits into a message. Such a message can only
     be encoded with `encode_message_in_parts`.
     """
-    lazy_list = Later(view, items)
+    lazy_list = LazyList(view, items)
     return cast("tuple[M, ...]", lazy_list) if len(lazy_list) else ()
 
 
-async def message_parts(message: WireMessage, media: MediaType) -> Parts:
+async def encode_message_in_parts(message: WireMessage, media: MediaType) -> Parts:
     """Encode a message like `codec.encode`, but in parts, and with support for lists from `make_lazy_list`."""
     return await (_encode_protobuf(message) if media is MediaType.PROTOBUF else json_parts(message))
 
@@ -57,7 +57,7 @@ async def _encode_protobuf(message: WireMessage) -> Parts:
     parts: list[bytes] = []
     for field in fields(type(message)):
         value = getattr(message, field.name)
-        if isinstance(value, Later):
+        if isinstance(value, LazyList):
             await prepare_codec(field.type, MediaType.PROTOBUF)
             parts += await value.encode_in_pieces(partial(_encode_entries, field.number))
         elif _contains_lazy_list(value):
@@ -65,7 +65,7 @@ async def _encode_protobuf(message: WireMessage) -> Parts:
             for element in elements:
                 element_parts = await _encode_protobuf(element)
                 # `head` returns the field's tag and the length that precede an embedded message.
-                parts += (head(field.number, length(element_parts)), *element_parts)
+                parts += (head(field.number, sum_lengths(element_parts)), *element_parts)
         else:
             ordinary_fields[field.name] = value
 
@@ -74,7 +74,7 @@ async def _encode_protobuf(message: WireMessage) -> Parts:
 
 def _contains_lazy_list(value: object) -> bool:
     match value:
-        case Later():
+        case LazyList():
             return True
         case WireMessage():
             return any(_contains_lazy_list(getattr(value, name)) for name in value.__struct_fields__)

@@ -25,7 +25,7 @@ from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
-from mesosctl.runtime.http.long_messages import message_parts
+from mesosctl.runtime.http.long_messages import encode_message_in_parts
 from mesosctl.runtime.http.pieces import SharedResponses
 from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.protocol.basics import ContainerID, Flag, Metric, VersionInfo
@@ -114,9 +114,9 @@ async def respond_to_call(
     permit = permit_of(request)
     if kind in _LARGE_CALLS:
         # Only callers who may see the same things can share a response. Such callers have equal `permit.viewer`.
-        key = kind, media, permit.viewer
-        parts = await shared.parts(
-            key, lambda: redact_for_caller(permit, handle_call()), partial(message_parts, media=media)
+        key = kind, media, permit.visibility_key
+        parts = await shared.get_encoded(
+            key, lambda: redact_for_caller(permit, handle_call()), partial(encode_message_in_parts, media=media)
         )
         return await long_response(request, parts, media.value)
 
@@ -126,7 +126,7 @@ async def respond_to_call(
         outcome = await outcome
     if isinstance(outcome, int):
         return empty_response(outcome)
-    return await long_response(request, await message_parts(outcome, media), media.value)
+    return await long_response(request, await encode_message_in_parts(outcome, media), media.value)
 
 
 class CommonContext(Protocol):
@@ -151,7 +151,7 @@ class CommonContext(Protocol):
         """The permissions of the caller."""
 
 
-def common_functions(api: ModuleType) -> dict[Any, Any]:
+def make_common_handlers(api: ModuleType) -> dict[Any, Any]:
     """Return the handlers of the calls that masters and agents share, by call type.
 
     `api` is the module that defines the server's messages: `protocol.master` or `protocol.agent`. Each handler takes

@@ -45,7 +45,7 @@ All large responses share it, so another request waits for at most one piece, ho
 """
 
 
-class Listed(Protocol):
+class ListMaker(Protocol):
     """A function that makes the list of `view(item)` for each item: either `map_at_once` or the class `LazyList`."""
 
     def __call__(self, view: Callable[[Any], object], items: Iterable[Any]) -> object: ...
@@ -97,7 +97,7 @@ async def _consume_in_pieces(lazy_items: Iterable[R]) -> AsyncIterator[list[R]]:
         yield await run_in_turn(take_piece)
 
 
-class Later(Generic[T]):
+class LazyList(Generic[T]):
     """A lazy list of `view(item)` for each item. The items are copied now, and the view is applied on encoding."""
 
     def __init__(self, view: Callable[[T], object], items: Iterable[T]) -> None:
@@ -107,11 +107,11 @@ class Later(Generic[T]):
     def __len__(self) -> int:
         return len(self._items)
 
-    def then(self, change: Callable[[object], object]) -> Later[T]:
+    def map_entries(self, change: Callable[[object], object]) -> LazyList[T]:
         """Return a lazy list that also applies `change` to each entry."""
-        return Later(lambda item: change(self._view(item)), self._items)
+        return LazyList(lambda item: change(self._view(item)), self._items)
 
-    def parts(self, encode: Callable[[list[object]], R]) -> Iterator[R]:
+    def encode_batches(self, encode: Callable[[list[object]], R]) -> Iterator[R]:
         """Compute the entries a few at a time, and yield the result of `encode` for each such batch."""
         return (encode(map_at_once(self._view, batch)) for batch in batches(self._items, _ENTRIES_PER_BATCH))
 
@@ -119,16 +119,16 @@ class Later(Generic[T]):
         """Encode all entries with `encode`, letting other tasks run in between, and return the bytes of each piece."""
         if not self._items:
             return []
-        return [b"".join(piece) async for piece in _consume_in_pieces(self.parts(encode))]
+        return [b"".join(piece) async for piece in _consume_in_pieces(self.encode_batches(encode))]
 
 
-def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
+def make_lazy_if_long(view: Callable[[T], object], items: Sequence[T]) -> object:
     """Return a `LazyList` for many items, and a plain list for few.
 
     This suits lists that are usually short. A response without any `LazyList` is encoded at once, and need not wait for
     other large responses.
     """
-    return Later(view, items) if len(items) > _MAX_EAGER_ITEMS else map_at_once(view, items)
+    return LazyList(view, items) if len(items) > _MAX_EAGER_ITEMS else map_at_once(view, items)
 
 
 async def json_parts(value: object) -> Parts:
@@ -140,13 +140,13 @@ async def json_parts(value: object) -> Parts:
     return [b"".join(piece) async for piece in _consume_in_pieces(_fill_gaps(text, lists))]
 
 
-def _encode_with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
+def _encode_with_gaps(value: object) -> tuple[bytes, list[LazyList[Any]]]:
     """Return the JSON of `value` with a placeholder for each `LazyList`, and those lazy lists in the same order."""
-    lists: list[Later[Any]] = []
+    lists: list[LazyList[Any]] = []
 
     def leave_out(unknown: object) -> msgspec.Raw:
         # msgspec expects this exception from a hook that does not know a type.
-        if not isinstance(unknown, Later):
+        if not isinstance(unknown, LazyList):
             raise NotImplementedError(f"{type(unknown)} cannot be encoded as JSON")
         lists.append(unknown)
         return msgspec.Raw(_GAP)
@@ -154,13 +154,13 @@ def _encode_with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
     return msgspec.json.encode(value, enc_hook=leave_out), lists
 
 
-def _fill_gaps(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
+def _fill_gaps(text: bytes, lists: Sequence[LazyList[Any]]) -> Iterator[bytes]:
     """Yield the JSON text with each placeholder replaced by its list, a few entries at a time."""
     prefix, *suffixes = text.split(_GAP)
     yield prefix
     for lazy_list, suffix in zip(lists, suffixes, strict=True):
         separator = b"["
-        for entries, inner_lists in lazy_list.parts(_encode_with_gaps):
+        for entries, inner_lists in lazy_list.encode_batches(_encode_with_gaps):
             # Each batch is encoded as a list of its own, so drop its brackets.
             yield from _fill_gaps(separator + entries[1:-1], inner_lists)
             separator = b","
@@ -184,11 +184,13 @@ class SharedResponses:
         This task has not read the server's state yet, so new clients can wait for it.
         """
 
-    async def answer(self, key: Hashable, build: Callable[[], object]) -> Encoded:
+    async def get_json(self, key: Hashable, build: Callable[[], object]) -> Encoded:
         """Return the result of `build()` as JSON. See `get_encoded` for the arguments."""
-        return Encoded(await self.parts(key, build, json_parts))
+        return Encoded(await self.get_encoded(key, build, json_parts))
 
-    async def parts(self, key: Hashable, build: Callable[[], Any], encode: Callable[[Any], Awaitable[Parts]]) -> Parts:
+    async def get_encoded(
+        self, key: Hashable, build: Callable[[], Any], encode: Callable[[Any], Awaitable[Parts]]
+    ) -> Parts:
         """Return the result of `build()`, encoded by `encode`.
 
         `build` reads the server's state and returns the content of the whole response. It may be an async function.
@@ -208,12 +210,12 @@ class SharedResponses:
             await asyncio.wait([previous])
         self._running[key] = self._next[key]
         try:
-            content = await run_in_turn(partial(self._start_view, key, build))
+            content = await run_in_turn(partial(self._start_building, key, build))
             return await encode(await content if isawaitable(content) else content)
         finally:
             del self._running[key]
 
-    def _start_view(self, key: Hashable, build: Callable[[], R]) -> R:
+    def _start_building(self, key: Hashable, build: Callable[[], R]) -> R:
         """Call `build`. From now on, new requests for `key` wait for a later response."""
         del self._next[key]
         return build()

@@ -22,7 +22,7 @@ _INVALID_NAME_CHARACTER = re.compile("[^a-zA-Z0-9_]")
 _LABEL_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 _FRAMEWORK = "master/frameworks/(?P<framework>[^/]*)/(?P<framework_id>[^/]*)"
-_LABELLED = tuple(
+_PATTERNS_WITH_LABELS = tuple(
     map(
         re.compile,
         (
@@ -82,7 +82,7 @@ def format_mesos_metrics(metrics: Mapping[str, float]) -> str:
     """Return the metrics of a master or an agent, given by their Mesos names, in Prometheus' text format."""
     exposition = Exposition()
     for path, value in metrics.items():
-        matches = (pattern.fullmatch(path) for pattern in _LABELLED)
+        matches = (pattern.fullmatch(path) for pattern in _PATTERNS_WITH_LABELS)
         # Use the first pattern that matches.
         match = next(filter(None, matches), None)
         labels = match.groupdict() if match else {}

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.hidden_values import ValueKind, mask_value
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.protocol.basics import Credential, Parameter, Secret
 from mesosctl.runtime.protocol.containers import Environment
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
@@ -78,7 +78,7 @@ def redact_secrets(value: Any) -> Any:
 
     if isinstance(value, Mapping):
         return {key: redact_secrets(item) for key, item in value.items()}
-    if isinstance(value, Later):
+    if isinstance(value, LazyList):
         # The entries of a lazy list do not exist yet. They are redacted when they are computed.
-        return value.then(redact_secrets)
+        return value.map_entries(redact_secrets)
     raise TypeError(f"Cannot look for secrets in {type(value)}")

@@ -85,7 +85,7 @@ def route_path(request: web.Request) -> str:
     return request.path if resource is None else resource.canonical
 
 
-def with_last_headers(request: web.Request) -> web.Request:
+def drop_repeated_headers(request: web.Request) -> web.Request:
     """Return the request with only the last value of each repeated header, as Mesos would read it.
 
     Some clients add a header that their HTTP library has already set. All `X-Forwarded-…` headers are kept, because

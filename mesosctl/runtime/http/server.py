@@ -15,7 +15,7 @@ from aiohttp.typedefs import Handler, Middleware
 from mesosctl.runtime.http.answers import text_response
 from mesosctl.runtime.http.connections import Connections
 from mesosctl.runtime.http.port import ListeningPort, MayBePlain
-from mesosctl.runtime.http.routing import TolerantPaths, with_last_headers
+from mesosctl.runtime.http.routing import TolerantPaths, drop_repeated_headers
 from mesosctl.runtime.libprocess.inbox import FirstLine, Receive
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
@@ -103,7 +103,7 @@ def create_site(
 @web.middleware
 async def _keep_last_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Of each repeated header, keep only the last, as Mesos does."""
-    return await handler(with_last_headers(request))
+    return await handler(drop_repeated_headers(request))
 
 
 @web.middleware

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Mapping
 
 from aiohttp import web
 
-from mesosctl.runtime.http.long_bodies import Parts, length, write_all
+from mesosctl.runtime.http.long_bodies import Parts, sum_lengths, write_all
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.recordio import frame
 from mesosctl.runtime.protocol.wire import WireMessage
@@ -112,7 +112,7 @@ class RecordStream:
                 if make_first_record:
                     record_parts = await make_first_record()
                     # A RecordIO record is its length, a newline, and its bytes.
-                    await write_all((b"%d\n" % length(record_parts), *record_parts), response.write)
+                    await write_all((b"%d\n" % sum_lengths(record_parts), *record_parts), response.write)
 
                 while (record := await self._take_next_record()) is not None:
                     await response.write(frame(record))
@@ -148,11 +148,11 @@ class EventStream:
 
     def __init__(self, accepted: MediaType) -> None:
         self.records = RecordStream()
-        self._accepted = accepted
+        self._media_type = accepted
 
     def tell(self, event: WireMessage) -> None:
         """Send an event."""
-        self.records.send(encode(event, self._accepted))
+        self.records.send(encode(event, self._media_type))
 
     def close(self) -> None:
         """End the stream after the events that were already sent. Idempotent."""

@@ -31,13 +31,13 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _KEEP_IDLE = "  option idle-close-on-response"
 """With this option, a reload does not close an idle connection on which a client is about to send a request."""
-KEEP_IDLE_TRIAL = f"frontend trial\n  mode http\n  timeout client 1s\n  bind abns@trial\n{_KEEP_IDLE}\n"
+KEEP_IDLE_TEST_CONFIGURATION = f"frontend trial\n  mode http\n  timeout client 1s\n  bind abns@trial\n{_KEEP_IDLE}\n"
 """A configuration that tests whether HAProxy knows `idle-close-on-response`. Early releases of 2.4 lack the option."""
 
 CHALLENGE_PATH, CHALLENGE_TOKEN = "/.well-known/acme-challenge/", "[A-Za-z0-9_-]{22,200}"
 CHALLENGE_SOCKET = "acme.sock"
 """The socket at which the controller answers ACME challenges, relative to HAProxy's chroot."""
-_CHALLENGES = f"""\
+_ACME_BACKEND = f"""\
 backend _acme
   http-request deny deny_status 404 unless METH_GET {{ path_reg ^{CHALLENGE_PATH}{CHALLENGE_TOKEN}$ }}
   http-request deny deny_status 404 if {{ req.body_size gt 0 }} || {{ req.hdr_cnt(transfer-encoding) gt 0 }}
@@ -60,7 +60,7 @@ It also matches their spellings with underscores, because CGI and similar interf
 _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
 """Matches `/../` in a path, also when it is percent-encoded or written with backslashes."""
 # HAProxy conditions on the variables that the module's docstring lists.
-_BY_NAME = "{ var(txn.host) -m found }"
+_CAME_BY_HOST_NAME = "{ var(txn.host) -m found }"
 _IS_INTERNAL = "{ var(txn.internal) -m found }"
 _IS_PROBE = "{ var(txn.probe) -m found }"
 _OVER_HTTPS = "{ var(txn.scheme) -m str https }"
@@ -87,7 +87,7 @@ def render(context: ProxyContext, backends: Sequence[ProxyBackend]) -> str:
         _render_tcp_port_frontend(settings, [backend for backend in backends if backend.route.mode == "tcp"]),
     ]
     if settings.acme:
-        sections.append([_CHALLENGES])
+        sections.append([_ACME_BACKEND])
     sections += [_render_backend(settings, backend) for backend in backends]
     return "\n".join(line for section in sections for line in section) + "\n"
 
@@ -342,7 +342,7 @@ def _render_network_rules(settings: IngressSettings, backend: ProxyBackend) -> I
     route = backend.route
     refuse = "http-request deny" if route.mode == "http" else "tcp-request content reject"
     if not settings.facts.has_public_port(route):
-        or_by_name = f" || {_BY_NAME}" if backend.is_public and route.hosts else ""
+        or_by_name = f" || {_CAME_BY_HOST_NAME}" if backend.is_public and route.hosts else ""
         yield f"  {refuse} unless {_IS_INTERNAL}{or_by_name}"
     if route.networks:
         yield f"  {refuse} unless {{ src {' '.join(route.networks)} }}"
@@ -391,12 +391,12 @@ def _render_request_rules(settings: IngressSettings, route: IngressRoute, name: 
     if route.redirects and route.hosts:
         port = "" if settings.https_port == 443 else f":{settings.https_port}"
         target = f"https://%[var(txn.host)]{port}%[pathq]"
-        yield f"  http-request redirect location {target} code 301 if {_BY_NAME} !{_OVER_HTTPS}"
+        yield f"  http-request redirect location {target} code 301 if {_CAME_BY_HOST_NAME} !{_OVER_HTTPS}"
 
     if route.auth:
         yield f"  http-request auth realm '{route.auth.partition(':')[0]}' unless {{ http_auth({name}) }}"
     if route.paths and route.hosts and is_strict:
-        yield f"  http-request deny deny_status 400 if {_BY_NAME} {{ path_reg -i '{_PARENT_SEGMENT}' }}"
+        yield f"  http-request deny deny_status 400 if {_CAME_BY_HOST_NAME} {{ path_reg -i '{_PARENT_SEGMENT}' }}"
 
     if prefix := (route.strip_prefix or "").rstrip("/").replace(".", "[.]"):
         flags = "(?i)" if is_strict and route.ignores_case else ""

@@ -37,7 +37,7 @@ from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
 from mesosctl.runtime.ingress.acme.dehydrated import Dehydrated
 from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice
-from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TRIAL, ProxyContext, render
+from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TEST_CONFIGURATION, ProxyContext, render
 from mesosctl.runtime.ingress.culprits import find_culprits
 from mesosctl.runtime.ingress.feed import RouteFeed
 from mesosctl.runtime.ingress.findings import IngressFindings, list_busy_ports
@@ -82,7 +82,7 @@ class IngressController:
         self._haproxy = Haproxy(self._settings)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)
-        self._planner = Planner(self._renewal.select)
+        self._planner = Planner(self._renewal.select_names)
 
         self._probe_token = secrets.token_hex(16)
         self._can_keep_idle = True
@@ -108,7 +108,7 @@ class IngressController:
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
 
         # The check returns an error message, or "" if HAProxy accepts the option.
-        self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TRIAL)
+        self._can_keep_idle = not await self._haproxy.check_configuration(KEEP_IDLE_TEST_CONFIGURATION)
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listen():
             await self._serve()
 
@@ -151,7 +151,7 @@ class IngressController:
             self._state, failure = _ProxyState.UNCERTAIN, str(error)
             await self._refresh_running_slots()
         assert self._applied is not None
-        await self._publish(self._applied, failure)
+        await self._test_and_report(self._applied, failure)
 
     def _read_settings(self) -> None:
         # Keep the old object if nothing has changed, because the feed reconnects whenever it sees a new settings
@@ -246,20 +246,20 @@ class IngressController:
         with contextlib.suppress(HaproxyError):
             await self._change_slots(old_backends, new_backends)
 
-    async def _publish(self, plan: ProxyPlan, failure: str) -> None:
+    async def _test_and_report(self, plan: ProxyPlan, failure: str) -> None:
         """Start testing the applied plan, and report its state to Marathon and to `mesosctl status`.
 
         `failure` is the reason why a newer plan could not be applied, or "".
         """
         served = proofs.list_served_names(plan, self._probe_token)
-        doubted_hosts, self._hosts_to_retest = self._hosts_to_retest, set()
+        hosts_to_retest, self._hosts_to_retest = self._hosts_to_retest, set()
         self._findings.watch(
-            plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._fetch_failed_tasks(plan)
+            plan, served, hosts_to_retest=hosts_to_retest, tasks_to_retest=await self._fetch_failed_tasks(plan)
         )
 
         # A revision is Marathon's version stamp on a route. The routes have none if they were read from disk, or come
         # from an old Marathon that accepts no reports.
-        if plan.fed.revisions is None:
+        if plan.from_marathon.revisions is None:
             self._reporter.set_report(None)
         else:
             self._reporter.set_report(

@@ -64,7 +64,7 @@ class _RoutesAnswer(msgspec.Struct):
     """Whether Marathon has no state at all, as when its data in ZooKeeper have been lost."""
 
 
-class FedRoutes(NamedTuple):
+class MarathonRoutes(NamedTuple):
     """The routes of one response from Marathon, prepared for use in HAProxy's configuration."""
 
     routes: list[IngressRoute]
@@ -99,7 +99,7 @@ class RouteFeed(MarathonFollower):
         self._addresses: dict[str, HostAddresses] = {}
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
         stored_routes = read_stored(self._file, list[IngressRoute], "routes") or []
-        self.latest = FedRoutes(stored_routes, problems={}, unresolved={})
+        self.latest = MarathonRoutes(stored_routes, problems={}, unresolved={})
         self._before_loopback = self.latest
         """The latest routes before any task was moved to a loopback address."""
         self._stored = self.routes
@@ -110,9 +110,9 @@ class RouteFeed(MarathonFollower):
         return self.latest.routes
 
     async def follow(self) -> None:
-        await run_until_one_ends([super().follow(), self._follow_listeners()])
+        await run_until_one_ends([super().follow(), self._watch_loopback_tasks()])
 
-    async def _follow_listeners(self) -> None:
+    async def _watch_loopback_tasks(self) -> None:
         """Keep checking which tasks on this host listen only at a loopback address, and update `latest`.
 
         This has to poll. A task without a health check gets its route before it opens its port, and no event reports
@@ -121,10 +121,10 @@ class RouteFeed(MarathonFollower):
         while True:
             await asyncio.sleep(_LOOPBACK_CHECK_SECONDS)
             resolved = self._before_loopback
-            fed = await _redirect_loopback_tasks(resolved)
+            from_marathon = await _redirect_loopback_tasks(resolved)
             is_still_current = resolved is self._before_loopback
-            if is_still_current and fed.loopback_only != self.latest.loopback_only:
-                self.latest = fed
+            if is_still_current and from_marathon.loopback_only != self.latest.loopback_only:
+                self.latest = from_marathon
                 self._changed.set()
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
@@ -156,7 +156,7 @@ class RouteFeed(MarathonFollower):
         # Return a made-up digest, so that Marathon answers at once and the agents' names are looked up again.
         return "unresolved"
 
-    async def _resolve_routes(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> FedRoutes:
+    async def _resolve_routes(self, routes: list[IngressRoute], answer: _RoutesAnswer) -> MarathonRoutes:
         """Return the routes with only the tasks that should get traffic, and with IP addresses for their agents.
 
         A task whose agent's name cannot be resolved is left out, and reported as a problem of its app.
@@ -167,7 +167,7 @@ class RouteFeed(MarathonFollower):
         addresses = dict(zip(names, await asyncio.gather(*map(self._resolve_agent, names)), strict=True))
 
         local_tasks: dict[str, frozenset[str]] = {}
-        fed = FedRoutes(
+        from_marathon = MarathonRoutes(
             routes=[], problems=answer.problems, unresolved={}, revisions=answer.revisions, local_tasks=local_tasks
         )
         for route in routes:
@@ -180,10 +180,10 @@ class RouteFeed(MarathonFollower):
                     if agent_addresses.loopback:
                         local_tasks[upstream.task] = agent_addresses.loopback
                 else:
-                    fed.problems.setdefault(route.app, []).append(f"cannot resolve the agent {upstream.host}")
-                    fed.unresolved.setdefault(route_key(route.app, route.index), []).append(upstream)
-            fed.routes.append(msgspec.structs.replace(route, upstreams=tuple(upstreams)))
-        return fed
+                    from_marathon.problems.setdefault(route.app, []).append(f"cannot resolve the agent {upstream.host}")
+                    from_marathon.unresolved.setdefault(route_key(route.app, route.index), []).append(upstream)
+            from_marathon.routes.append(msgspec.structs.replace(route, upstreams=tuple(upstreams)))
+        return from_marathon
 
     async def _store_routes(self) -> None:
         # `work_dir` may have changed in the settings.
@@ -205,7 +205,7 @@ class RouteFeed(MarathonFollower):
         return self._addresses.get(host)
 
 
-async def _redirect_loopback_tasks(resolved: FedRoutes) -> FedRoutes:
+async def _redirect_loopback_tasks(resolved: MarathonRoutes) -> MarathonRoutes:
     """Return the routes with the loopback address filled in for each local task that listens at no other address."""
     if not resolved.local_tasks:
         return resolved

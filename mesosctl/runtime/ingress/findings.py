@@ -24,7 +24,7 @@ from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.proofs import ProbeFailure, ServedName, ServedNames, find_route_failure
 from mesosctl.runtime.ingress.reachability import TaskAddress, TaskContact, find_contact_error
 from mesosctl.runtime.ingress.settings import IngressIdentity
-from mesosctl.runtime.ingress.trials import Trials
+from mesosctl.runtime.ingress.trials import BackgroundTests
 from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
@@ -36,27 +36,31 @@ class IngressFindings:
 
     def __init__(self, changed: asyncio.Event) -> None:
         self._served: ServedNames | None = None
-        self._name_tests = Trials[ServedName, ProbeFailure](self._test_name, changed)
-        self._task_tests = Trials[TaskContact, str](find_contact_error, changed)
+        self._name_tests = BackgroundTests[ServedName, ProbeFailure](self._test_name, changed)
+        self._task_tests = BackgroundTests[TaskContact, str](find_contact_error, changed)
 
     def watch(
         self,
         plan: ProxyPlan,
         served: ServedNames,
         *,
-        doubted_hosts: Collection[str],
-        doubted_tasks: Collection[TaskAddress],
+        hosts_to_retest: Collection[str],
+        tasks_to_retest: Collection[TaskAddress],
     ) -> None:
         """Start testing the host names and tasks that are new in `plan`, which HAProxy has just applied.
 
         A name or task that has already passed is tested again only if it is in `hosts_to_retest` or `tasks_to_retest`.
         """
         self._served = served
-        self._name_tests.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
+        self._name_tests.watch(
+            set(served.names), to_retest=[name for name in served.names if name.host in hosts_to_retest]
+        )
         contacts = {
-            _make_task_contact(route, upstream) for route in _find_probed_routes(plan) for upstream in route.upstreams
+            _make_task_contact(route, upstream) for route in _find_routes_to_test(plan) for upstream in route.upstreams
         }
-        self._task_tests.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
+        self._task_tests.watch(
+            contacts, to_retest=[contact for contact in contacts if contact.address in tasks_to_retest]
+        )
 
     def stop(self) -> None:
         """Cancel all tests."""
@@ -73,18 +77,18 @@ class IngressFindings:
         ACME certificates that could not be obtained.
         """
         settings = plan.settings
-        keys = {_make_route_key(route) for route in plan.fed.routes}
-        revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
+        keys = {_make_route_key(route) for route in plan.from_marathon.routes}
+        revisions = {key: revision for key, revision in (plan.from_marathon.revisions or {}).items() if key in keys}
         # A revision includes a digest of the route's tasks. Reporting that digest as empty tells Marathon that the
         # route's tests have not finished yet.
-        untested_keys = {_make_route_key(route) for route in self._find_untried_routes(plan)}
+        untested_keys = {_make_route_key(route) for route in self._find_untested_routes(plan)}
         for key in revisions.keys() & untested_keys:
             revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
 
         faults: dict[str, list[RouteFault]] = {}
         for route, fault in (*plan.route_faults(), *self._find_name_faults(plan), *self._find_task_faults(plan)):
             faults.setdefault(_make_route_key(route), []).append(fault)
-        for key, upstreams in plan.fed.unresolved.items():
+        for key, upstreams in plan.from_marathon.unresolved.items():
             for upstream in upstreams:
                 faults.setdefault(key, []).append(
                     _make_unreachable_fault(upstream.task, f"cannot resolve {upstream.host}")
@@ -102,7 +106,9 @@ class IngressFindings:
             has_proxies=bool(settings.policy.trusted_proxies),
             revisions=revisions,
             faults={key: tuple(route_faults) for key, route_faults in faults.items()},
-            loopback_only={key: tuple(task.task for task in tasks) for key, tasks in plan.fed.loopback_only.items()},
+            loopback_only={
+                key: tuple(task.task for task in tasks) for key, tasks in plan.from_marathon.loopback_only.items()
+            },
             uncertified=frozenset(_find_uncertified_names(plan)),
             certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,
@@ -134,19 +140,19 @@ class IngressFindings:
         # so such faults are skipped here.
         outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
 
-        other_problems = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
+        other_problems = [f"{app}: {note}" for app, notes in plan.from_marathon.problems.items() for note in notes]
         return [*sorted(outages), *sorted(other_problems)]
 
     async def _test_name(self, name: ServedName) -> ProbeFailure | None:
         assert self._served is not None
         return await find_route_failure(self._served, name)
 
-    def _find_untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
+    def _find_untested_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
         """Yield the routes with a host name or a task that has not been tested yet."""
         yield from (route for route, _ in _find_routes_for_names(plan, self._name_tests.untried))
         if not self._task_tests.untried:
             return
-        for route in _find_probed_routes(plan):
+        for route in _find_routes_to_test(plan):
             if any(_make_task_contact(route, upstream) in self._task_tests.untried for upstream in route.upstreams):
                 yield route
 
@@ -164,7 +170,7 @@ class IngressFindings:
         """Yield a route and a fault for each task that this host cannot reach."""
         if not self._task_tests.failures:
             return
-        for route in _find_probed_routes(plan):
+        for route in _find_routes_to_test(plan):
             for upstream in route.upstreams:
                 if error := self._task_tests.failures.get(_make_task_contact(route, upstream)):
                     yield route, _make_unreachable_fault(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
@@ -197,9 +203,9 @@ def _find_routes_for_names(plan: ProxyPlan, names: Collection[ServedName]) -> It
                 yield route, by_url[url]
 
 
-def _find_probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
+def _find_routes_to_test(plan: ProxyPlan) -> Iterator[IngressRoute]:
     """Yield the served routes whose tasks must be tested. Marathon decides that, with `revision.probed`."""
-    revisions = plan.fed.revisions or {}
+    revisions = plan.from_marathon.revisions or {}
     for route in plan.served:
         if (revision := revisions.get(_make_route_key(route))) and revision.probed:
             yield route

@@ -27,7 +27,7 @@ class _ListeningSocket(NamedTuple):
     inode: str
 
 
-def is_available(address: str) -> bool:
+def can_listen_at(address: str) -> bool:
     """Check whether this host can listen at `address`. Only `::` is really tested, since it fails if IPv6 is off."""
     if address != "::":
         return True
@@ -35,7 +35,7 @@ def is_available(address: str) -> bool:
     return not bind_errno
 
 
-def is_busy(addresses: Iterable[str], port: int) -> bool:
+def is_port_in_use(addresses: Iterable[str], port: int) -> bool:
     """Check whether the port is in use at any of `addresses`.
 
     HAProxy's own configuration check (`haproxy -c`) does not notice an occupied port. A reload with that port would

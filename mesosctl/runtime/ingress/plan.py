@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice
-from mesosctl.runtime.ingress.feed import FedRoutes
+from mesosctl.runtime.ingress.feed import MarathonRoutes
 from mesosctl.runtime.ingress.settings import IngressSettings
 from mesosctl.shared.marathon_model.answers.serving import RouteFault, route_key
 from mesosctl.shared.marathon_model.ingress import IngressRoute
@@ -39,7 +39,7 @@ class ProxyPlan(NamedTuple):
     """Everything that HAProxy should serve, and the reasons for whatever it cannot serve."""
 
     settings: IngressSettings
-    fed: FedRoutes
+    from_marathon: MarathonRoutes
     """The routes from Marathon that the plan was made from."""
     ports: WebPorts
     certificates: CertificateChoice
@@ -71,6 +71,6 @@ class ProxyPlan(NamedTuple):
         """Yield each entry of `faults` together with its route."""
         if not self.faults:
             return
-        for route in self.fed.routes:
+        for route in self.from_marathon.routes:
             for fault in self.faults.get(route_key(route.app, route.index), ()):
                 yield route, fault

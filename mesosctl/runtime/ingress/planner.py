@@ -20,7 +20,7 @@ from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.slots import assign_slots
 from mesosctl.runtime.ingress import certificate_list, listeners
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice, ServerCertificate
-from mesosctl.runtime.ingress.feed import FedRoutes
+from mesosctl.runtime.ingress.feed import MarathonRoutes
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 from mesosctl.shared.marathon_model.answers.serving import RouteFault, UrlReason, route_key
@@ -43,7 +43,9 @@ class Planner:
         self.port_holders: dict[int, str] = {}
         """For each port that the ingress needs but cannot open, a description of the program that occupies it."""
 
-    def make_plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
+    def make_plan(
+        self, settings: IngressSettings, from_marathon: MarathonRoutes, running: ProxyPlan | None
+    ) -> ProxyPlan:
         """Return the plan for the given routes from Marathon.
 
         `running` is the plan that HAProxy serves now. Its ports do not count as occupied, and its tasks keep their
@@ -54,13 +56,13 @@ class Planner:
         current_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
         # These rules say which routes this ingress serves, and which of them are public.
         access_rules = settings.facts
-        original_routes = {(route.app, route.index): route for route in fed.routes}
+        original_routes = {(route.app, route.index): route for route in from_marathon.routes}
 
         backends, served, faults = [], [], {}
         # Apps in one "deployment group", such as a blue and a green version, may use the same host names and ports.
         # `resolve_members` returns one member for each route. It pools the tasks of such apps, and assigns each shared
         # name to one of them.
-        for member in resolve_members(filter(access_rules.serves, fed.routes)):
+        for member in resolve_members(filter(access_rules.serves, from_marathon.routes)):
             route = member.route
             servable, route_faults = self._find_servable_part(member, settings, own_ports)
             route_faults += _make_host_name_faults(route, port_troubles)
@@ -79,7 +81,7 @@ class Planner:
         certificates, certificate_troubles = self._choose_certificates(settings, backends)
         return ProxyPlan(
             settings=settings,
-            fed=fed,
+            from_marathon=from_marathon,
             ports=ports,
             certificates=certificates,
             backends=backends,
@@ -96,8 +98,8 @@ class Planner:
         The returned route has no tasks, and has no service port if that port is unavailable. It is None if HAProxy
         refuses the route altogether.
         """
-        # `own_part` is the route without the host names and the port that another app of its group serves.
-        servable = _replace(member.own_part, instances=0, upstreams=())
+        # `route_with_own_claims` is the route without the host names and the port that another app of its group serves.
+        servable = _replace(member.route_with_own_claims, instances=0, upstreams=())
         faults = []
         if member.route.port and (fault := self._find_port_fault(settings, member.route.port, own_ports)):
             servable = _replace(servable, port=None)
@@ -141,7 +143,7 @@ class Planner:
 
         `own_ports` are the ports on which HAProxy itself already listens.
         """
-        if port in own_ports or not listeners.is_busy(settings.addresses, port):
+        if port in own_ports or not listeners.is_port_in_use(settings.addresses, port):
             self.port_holders.pop(port, None)
             return ""
         if port not in self.port_holders:

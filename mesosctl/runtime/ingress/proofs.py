@@ -46,7 +46,7 @@ class ProbeDepth(StrEnum):
     """A task receives `OPTIONS /`, and any response counts as success."""
 
 
-class ProofFault(StrEnum):
+class ProbeStep(StrEnum):
     """The step at which a probe has failed."""
 
     CONNECTION = "connection"
@@ -59,7 +59,7 @@ class ProofFault(StrEnum):
 class ProbeFailure(NamedTuple):
     """Describes why a host name failed its test."""
 
-    fault: ProofFault
+    fault: ProbeStep
     message: str
     is_taken: bool = False
     """Whether the name's requests go to another app. The cause is then a conflict between apps, and not this host."""
@@ -156,7 +156,7 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
         async with semaphore:
             failure = await find_route_failure(served, name)
             if not failure and route_key(name.app, name.index) in routes_without_tasks:
-                failure = ProbeFailure(ProofFault.NO_TASK, f"{name.url} has no ready task")
+                failure = ProbeFailure(ProbeStep.NO_TASK, f"{name.url} has no ready task")
             failure = failure or await _probe_task(served, name)
         fault, message = (failure.fault, failure.message) if failure else ("", "")
         return {**msgspec.structs.asdict(name), "fault": fault, "message": message}
@@ -170,17 +170,17 @@ async def _probe_route(served: ServedNames, name: ServedName) -> ProbeFailure | 
         try:
             response = await _send_probe(served, port, name, ProbeDepth.ROUTE)
         except OSError as error:
-            return ProbeFailure(ProofFault.CONNECTION, f"{name.url} fails at port {port}: {_describe_error(error)}")
+            return ProbeFailure(ProbeStep.CONNECTION, f"{name.url} fails at port {port}: {_describe_error(error)}")
         if port == served.ports.https and response.certificate != name.certificate:
             return ProbeFailure(
-                ProofFault.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it"
+                ProbeStep.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it"
             )
         if not response.route:
-            return ProbeFailure(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {response.status})")
+            return ProbeFailure(ProbeStep.ROUTE, f"requests for {name.url} reach no app (status {response.status})")
         if response.route != route_key(name.app, name.index):
             app, _, index = response.route.rpartition(":")
             return ProbeFailure(
-                ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})", is_taken=True
+                ProbeStep.ROUTE, f"requests for {name.url} go to {app} (port index {index})", is_taken=True
             )
     return None
 
@@ -188,18 +188,18 @@ async def _probe_route(served: ServedNames, name: ServedName) -> ProbeFailure | 
 async def _probe_task(served: ServedNames, name: ServedName) -> ProbeFailure | None:
     """Send a probe through HAProxy to one of the name's tasks. Return a failure if no task answers, or else None."""
     if not (port := served.ports.https or served.ports.http):
-        return ProbeFailure(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
+        return ProbeFailure(ProbeStep.CONNECTION, "the ports of HTTP and HTTPS are closed")
     try:
         status = (await _send_probe(served, port, name, ProbeDepth.TASK)).status
     except OSError as error:
-        return ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
+        return ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: {_describe_error(error)}")
     # HAProxy replaces any response of a task to a probe by 204. Another status is HAProxy's own error.
-    return None if status == 204 else ProbeFailure(ProofFault.TASK, f"no task answers at {name.url}: status {status}")
+    return None if status == 204 else ProbeFailure(ProbeStep.TASK, f"no task answers at {name.url}: status {status}")
 
 
 async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _ProbeResponse:
     """Send one probe to HAProxy at `port`, and return its response. Raises OSError if HAProxy does not respond."""
-    tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
+    tls, server_name = (get_probe_tls_context(), name.host) if port == served.ports.https else (None, None)
     request_lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
 
     async with asyncio.timeout(_ANSWER_SECONDS):
@@ -219,7 +219,7 @@ async def _send_probe(served: ServedNames, port: int, name: ServedName, depth: P
 
 
 @functools.cache
-def client_context() -> ssl.SSLContext:
+def get_probe_tls_context() -> ssl.SSLContext:
     """Return the TLS context for probes.
 
     It verifies nothing, because the probe itself compares the server's certificate with the expected certificate.

@@ -13,7 +13,7 @@ import os
 import re
 from typing import NamedTuple
 
-from mesosctl.runtime.ingress.proofs import client_context
+from mesosctl.runtime.ingress.proofs import get_probe_tls_context
 
 TaskAddress = tuple[str, int]
 
@@ -109,7 +109,7 @@ async def _speaks_tls(contact: TaskContact) -> bool:
     try:
         async with asyncio.timeout(_ANSWER_SECONDS):
             _, writer = await asyncio.open_connection(
-                *contact.address, ssl=client_context(), server_hostname=contact.host_name
+                *contact.address, ssl=get_probe_tls_context(), server_hostname=contact.host_name
             )
     except OSError:
         return False

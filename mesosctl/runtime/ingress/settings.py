@@ -148,7 +148,7 @@ def read_settings(file: Path) -> IngressSettings:
     except FileNotFoundError:
         policy = settings.policy
 
-    addresses = tuple(filter(listeners.is_available, settings.addresses))
+    addresses = tuple(filter(listeners.can_listen_at, settings.addresses))
     identity = read_identity(file, settings)
     own_address = identity.ip or identity.address
     return msgspec.structs.replace(settings, addresses=addresses, policy=policy, own_address=own_address)

@@ -22,7 +22,7 @@ _QUICK_SECONDS, _SLOW_SECONDS = 0.5, 5.0
 """The seconds between attempts: short at first, while a task may be starting, and longer after `_QUICK_RETRIES`."""
 
 
-class Trials(Generic[Subject, Failure]):
+class BackgroundTests(Generic[Subject, Failure]):
     """Tests a changing set of subjects, and sets the event `changed` when there are new results.
 
     `attempt` tests one subject. It returns a failure, or None on success.
@@ -41,7 +41,7 @@ class Trials(Generic[Subject, Failure]):
         self._first_attempts = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
         self._retries = asyncio.Semaphore(_PARALLEL_ATTEMPTS)
 
-    def watch(self, subjects: set[Subject], *, doubted: Collection[Subject] = ()) -> None:
+    def watch(self, subjects: set[Subject], *, to_retest: Collection[Subject] = ()) -> None:
         """Replace the set of subjects.
 
         New subjects are tested, and the subjects in `to_retest` are tested again. Subjects that are no longer in the
@@ -56,7 +56,7 @@ class Trials(Generic[Subject, Failure]):
         new_subjects = subjects - self._watched
         self.untried |= new_subjects
         self._watched = subjects
-        to_test = new_subjects | subjects.intersection(doubted)
+        to_test = new_subjects | subjects.intersection(to_retest)
         for subject in to_test - self._running.keys():
             self._running[subject] = keep_running(partial(self._try_until_success, subject))
 

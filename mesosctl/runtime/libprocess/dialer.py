@@ -47,7 +47,7 @@ class Dialer:
 
         context, tls_name = None, None
         if message.secure and self._tls:
-            context, tls_name = self._tls.context, self._tls.name(hostname)
+            context, tls_name = self._tls.context, self._tls.choose_expected_name(hostname)
 
         try:
             return await connect(message.sender, own_address, ended, context, tls_name)

@@ -127,13 +127,13 @@ class Inbox(asyncio.Protocol):
         `receive` handles each message. The callback `trust` is called once the sender has authenticated, so that the
         server stops limiting the connection.
         """
-        self._trust = trust
+        self._on_authenticated = trust
         self._receive = receive
         self._buffer = bytearray()
         self._parser = self._parse_messages()
         self._waiting: deque[Incoming] = deque()
         self._waiting_bytes = 0
-        self._handling: asyncio.Task[None] | None = None
+        self._handler_task: asyncio.Task[None] | None = None
         self._transport: asyncio.Transport | None = None
         self._peer = ""
         self._reached = ("", 0)
@@ -156,8 +156,8 @@ class Inbox(asyncio.Protocol):
             self._transport.write(_REFUSED)
             self._transport.close()
 
-        if self._waiting and self._handling is None:
-            self._handling = keep_running(self._handle_messages)
+        if self._waiting and self._handler_task is None:
+            self._handler_task = keep_running(self._handle_messages)
 
         is_full = len(self._waiting) > _MAX_WAITING_MESSAGES or self._waiting_bytes > MAX_BODY_BYTES
         if is_full and not self._transport.is_closing():
@@ -170,11 +170,11 @@ class Inbox(asyncio.Protocol):
             self._waiting_bytes -= len(message.body)
             try:
                 if await self._receive(message):
-                    self._trust()
+                    self._on_authenticated()
             except Exception as error:
                 log.error("Cannot handle %s from %s: %r", message.name, message.sender, error)
 
-        self._handling = None
+        self._handler_task = None
         if self._transport and not self._transport.is_closing():
             self._transport.resume_reading()
 

@@ -21,7 +21,7 @@ For example, a line that should run only on a Monday within days `8-14` can say 
 """
 
 
-class ScheduleReading(NamedTuple):
+class ScheduleAmbiguity(NamedTuple):
     """What an ambiguous schedule means here, and how to write each possible meaning unambiguously."""
 
     meaning: str
@@ -41,7 +41,7 @@ class _CronLine(NamedTuple):
         return f'"{" ".join(self)}"'
 
 
-def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
+def find_ambiguities(cron: str) -> Iterator[ScheduleAmbiguity]:
     """Yield an explanation for each ambiguity in a valid cron line."""
     fields = cron.split()
     line = _CronLine(*fields[: len(_CronLine._fields)])
@@ -60,7 +60,7 @@ def find_ambiguities(cron: str) -> Iterator[ScheduleReading]:
     yield from (ambiguity for ambiguity in ambiguities if ambiguity)
 
 
-def find_zone_ambiguity(zone: str) -> ScheduleReading | None:
+def find_zone_ambiguity(zone: str) -> ScheduleAmbiguity | None:
     """Explain a time zone such as `Etc/GMT+2`, which is behind UTC. Return None for any other zone.
 
     These zones follow POSIX, whose sign is the opposite of the everyday convention.
@@ -70,15 +70,15 @@ def find_zone_ambiguity(zone: str) -> ScheduleReading | None:
     if match is None:
         return None
     fix = f"use a name such as Europe/Berlin or America/New_York, or Etc/GMT-{match[1]} for a zone ahead of UTC"
-    return ScheduleReading(f"is {match[1]} h behind UTC, not ahead of it", fix)
+    return ScheduleAmbiguity(f"is {match[1]} h behind UTC, not ahead of it", fix)
 
 
-def _explain_six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleReading:
+def _explain_six_fields(line: _CronLine, with_seconds: _CronLine) -> ScheduleAmbiguity:
     meaning = "has six fields: the last is read as the year, whereas Spring and Quartz read the first as seconds"
-    return ScheduleReading(meaning, f"write {line} for these runs, or {with_seconds} if the first field is seconds")
+    return ScheduleAmbiguity(meaning, f"write {line} for these runs, or {with_seconds} if the first field is seconds")
 
 
-def _check_both_day_fields(line: _CronLine) -> ScheduleReading | None:
+def _check_both_day_fields(line: _CronLine) -> ScheduleAmbiguity | None:
     """Explain a line that restricts both the day of the month and the weekday. Such a job runs if either matches."""
     # If either field begins with `*`, a date must match both fields, both here and in Metronome.
     if line.day.startswith("*") or line.weekday.startswith("*"):
@@ -90,32 +90,32 @@ def _check_both_day_fields(line: _CronLine) -> ScheduleReading | None:
         how_to_require_both = f"write {by_weekday._replace(weekday=f'{line.weekday}#{_WEEKS[line.day]}')}"
     else:
         how_to_require_both = f"write {by_day} and let the command check `date +%u`"
-    return ScheduleReading(
+    return ScheduleAmbiguity(
         meaning, f"to require both, {how_to_require_both}; for these runs, use two jobs, {by_day} and {by_weekday}"
     )
 
 
-def _check_every_minute(line: _CronLine) -> ScheduleReading | None:
+def _check_every_minute(line: _CronLine) -> ScheduleAmbiguity | None:
     """Explain a line such as `* 3 * * *`, which runs in every minute of that hour and not just once."""
     if line.minute != "*" or not re.fullmatch(r"\d+|\*/\d+", line.hour):
         return None
     once, always = line._replace(minute="0"), line._replace(minute="*/1")
-    return ScheduleReading("runs 60 times in each hour that matches", f"write {once} for one run, or {always} for 60")
+    return ScheduleAmbiguity("runs 60 times in each hour that matches", f"write {once} for one run, or {always} for 60")
 
 
-def _check_uneven_minutes(line: _CronLine) -> ScheduleReading | None:
+def _check_uneven_minutes(line: _CronLine) -> ScheduleAmbiguity | None:
     if uneven := _find_uneven_step(line.minute, 60):
         step, minutes = uneven
         meaning = f"does not run every {step} minutes, because the count starts again each hour"
-        return ScheduleReading(meaning, f"write {line._replace(minute=minutes)}, or use a step that divides 60")
+        return ScheduleAmbiguity(meaning, f"write {line._replace(minute=minutes)}, or use a step that divides 60")
     return None
 
 
-def _check_uneven_hours(line: _CronLine) -> ScheduleReading | None:
+def _check_uneven_hours(line: _CronLine) -> ScheduleAmbiguity | None:
     if uneven := _find_uneven_step(line.hour, 24):
         step, hours = uneven
         meaning = f"does not run every {step} hours, because the count starts again each day"
-        return ScheduleReading(meaning, f"write {line._replace(hour=hours)}, or use a step that divides 24")
+        return ScheduleAmbiguity(meaning, f"write {line._replace(hour=hours)}, or use a step that divides 24")
     return None
 
 

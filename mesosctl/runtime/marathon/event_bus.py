@@ -138,7 +138,7 @@ class Bus:
         self._subscriptions.add(subscription)
         return subscription
 
-    async def prepare(self, root: Group) -> None:
+    async def encode_tree_in_advance(self, root: Group) -> None:
         """Encode the apps and pods of a tree in advance, for the next event whose plan contains that tree.
 
         Encoding thousands of apps takes a long time. This method lets other tasks run in between, whereas the

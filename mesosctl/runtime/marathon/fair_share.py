@@ -19,42 +19,42 @@ class TurnQueue(Generic[Work]):
     """A queue of work items with unique keys. The items' owners take turns, and each owner's items stay in order."""
 
     def __init__(self) -> None:
-        self._of_owner: OrderedDict[str, OrderedDict[str, Work]] = OrderedDict()
+        self._work_by_owner: OrderedDict[str, OrderedDict[str, Work]] = OrderedDict()
         """The waiting work by owner and key. The owner whose turn it is comes first."""
-        self._owners: dict[str, str] = {}
+        self._owner_by_key: dict[str, str] = {}
         """The owner of each key."""
 
     def __bool__(self) -> bool:
-        return bool(self._owners)
+        return bool(self._owner_by_key)
 
     def __contains__(self, key: str) -> bool:
-        return key in self._owners
+        return key in self._owner_by_key
 
     def put(self, owner: str, key: str, work: Work) -> None:
-        self._of_owner.setdefault(owner, OrderedDict())[key] = work
-        self._owners[key] = owner
+        self._work_by_owner.setdefault(owner, OrderedDict())[key] = work
+        self._owner_by_key[key] = owner
 
     def discard(self, key: str) -> None:
-        if (owner := self._owners.pop(key, None)) is not None:
-            del self._of_owner[owner][key]
-            if not self._of_owner[owner]:
-                del self._of_owner[owner]
+        if (owner := self._owner_by_key.pop(key, None)) is not None:
+            del self._work_by_owner[owner][key]
+            if not self._work_by_owner[owner]:
+                del self._work_by_owner[owner]
 
     def owners(self) -> list[str]:
         """Return the owners that have waiting work, beginning with the one whose turn it is."""
-        return list(self._of_owner)
+        return list(self._work_by_owner)
 
     def work_of(self, owner: str) -> list[Work]:
-        return list(self._of_owner.get(owner, {}).values())
+        return list(self._work_by_owner.get(owner, {}).values())
 
     def end_turn(self, owner: str) -> None:
         """Move an owner to the back of the line."""
-        if owner in self._of_owner:
-            self._of_owner.move_to_end(owner)
+        if owner in self._work_by_owner:
+            self._work_by_owner.move_to_end(owner)
 
     def take(self) -> tuple[str, Work]:
         """Remove the next work item, and return its key and the item. The queue must not be empty."""
-        owner, waiting = next(iter(self._of_owner.items()))
+        owner, waiting = next(iter(self._work_by_owner.items()))
         key, work = next(iter(waiting.items()))
         self.discard(key)
         self.end_turn(owner)

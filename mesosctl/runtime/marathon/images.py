@@ -26,7 +26,7 @@ class NeededImages:
     def __init__(self, marathon: Marathon, archive: Archive) -> None:
         self._marathon = marathon
         self._archive = archive
-        self._known: dict[str, tuple[RunSpec, frozenset[str]]] = {}
+        self._cached_images: dict[str, tuple[RunSpec, frozenset[str]]] = {}
         """For each app or pod id: the definition that was last examined, and the set of its current and previous
         images.
         """
@@ -43,13 +43,13 @@ class NeededImages:
         cached_images = {}
         for id, spec in collect_run_specs(self._marathon.root).items():
             # The cached images are valid as long as the definition is the same object.
-            if id in self._known and self._known[id][0] is spec:
-                cached_images[id] = self._known[id]
+            if id in self._cached_images and self._cached_images[id][0] is spec:
+                cached_images[id] = self._cached_images[id]
             else:
                 cached_images[id] = spec, _list_images(spec) | self._find_previous_images(spec)
                 # Decoding earlier versions takes time, so let other tasks run.
                 await asyncio.sleep(0)
-        self._known = cached_images
+        self._cached_images = cached_images
 
         needed = {image for _, images in cached_images.values() for image in images}
         # Each job is defined as an app.

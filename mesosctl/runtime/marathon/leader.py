@@ -62,7 +62,7 @@ class MarathonLeadership:
 
         Without an election, this is always True.
         """
-        return self.election is None or (self.election.leads and self.election.valid)
+        return self.election is None or (self.election.leads and self.election.has_valid_lease)
 
     @property
     def serves(self) -> bool:
@@ -87,11 +87,11 @@ class MarathonLeadership:
         """The leader's host:port, or None if it is not known."""
         if self.election is None:
             return self.own
-        if self.election.leader and self.election.valid:
+        if self.election.leader and self.election.has_valid_lease:
             return _format_address(self.election.leader)
         return None
 
-    async def wait(self) -> None:
+    async def wait_until_elected(self) -> None:
         """Wait until this Marathon is elected."""
         election = self.election
         while election is not None and not self.elected:
@@ -101,7 +101,7 @@ class MarathonLeadership:
             self.follow()
         log.info("Elected")
 
-    async def hold(self) -> None:
+    async def hold_until_lost(self) -> None:
         """Wait until this Marathon abdicates or loses its leadership, and then raise LostLeadershipError."""
         abdicated = asyncio.create_task(self._abdicated.wait())
         try:

@@ -108,7 +108,7 @@ async def _lead_when_elected(context: Context) -> None:
     The API starts to use the core when `leadership.ready` is set. The core runs until an error is raised.
     """
     flags, leadership, writer = context.flags, context.leadership, context.writer
-    await leadership.wait()
+    await leadership.wait_until_elected()
     await writer.open()
 
     async with AsyncExitStack() as stack:
@@ -142,7 +142,7 @@ async def _lead_when_elected(context: Context) -> None:
             coroutines = [
                 writer.run(),
                 effects.run(),
-                leadership.hold(),
+                leadership.hold_until_lost(),
                 forward_master_events(scheduler, marathon, context),
             ]
             if flags.event_subscriber == HTTP_CALLBACK:

@@ -21,7 +21,7 @@ class TaskUsers(NamedTuple):
     shared: str | None = None
     by_group: bool = False
 
-    def default(self, id: str) -> str | None:
+    def choose_account(self, id: str) -> str | None:
         """Return the account for the app or pod with this id, or None if `--task_user` is not set.
 
         Apps outside any group use the shared account. There may be thousands of such apps, too many for an account

@@ -180,7 +180,7 @@ class OfferAcceptor:
 
     def _check_run_permission(self, framework: Framework, task: TaskInfo) -> str | None:
         """Return an error message if the task would run as a user that the framework may not use, otherwise None."""
-        permit = self._state.permit(framework.info)
+        permit = self._state.make_permit(framework.info)
         refused = [user for user in users_of_task(task, framework.info) if not permit.allows("run_tasks", user)]
         return f"Not authorized to launch as user '{refused[0]}'" if refused else None
 
@@ -213,7 +213,7 @@ class OfferAcceptor:
         problem = (
             validate_operation(operation, framework, agent)
             or validate_creator(operation, framework.info.principal)
-            or validate_permission(operation, self._state.permit(framework.info))
+            or validate_permission(operation, self._state.make_permit(framework.info))
         )
         if problem:
             self._operations.report_failed(framework, operation, agent, problem)

@@ -46,7 +46,7 @@ nothing.
 """
 
 
-def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) -> list[web.RouteDef]:
+def agent_proxy_routes(server: Server, tls: Client | None, *, delegates: bool) -> list[web.RouteDef]:
     """Return the proxy's routes under `/page/agents/AGENT_ID/`, and the route that lists unreachable agents.
 
     `tls` has the master's settings for TLS connections (see `TlsChoice`). With `delegates`, agents get tokens instead
@@ -161,7 +161,7 @@ async def ask_agent(
                 data=body,
                 allow_redirects=False,
                 ssl=tls.context if tls else True,
-                server_hostname=tls.name(hostname) if tls else None,
+                server_hostname=tls.choose_expected_name(hostname) if tls else None,
             )
         except aiohttp.ClientConnectorError:
             raise

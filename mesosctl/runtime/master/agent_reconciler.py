@@ -121,8 +121,8 @@ class AgentReconciler:
                 framework, task.id, task.agent_id, TaskState.TASK_DROPPED, _Reason.REASON_RECONCILIATION, message
             )
             self._state.send_status_update(framework, status)
-            self._tasks.record(task, status, status, recover=False)
-        self._tasks.forget(task)
+            self._tasks.record_status(task, status, status, recover=False)
+        self._tasks.mark_completed(task)
 
     def _end_unreturned_task(self, framework: Framework, task: MasterTask) -> None:
         """End an unreachable task whose agent has come back without it.
@@ -130,7 +130,7 @@ class AgentReconciler:
         Send TASK_GONE, unless the framework was already told that the task has ended. `task.told` is the status that
         was last sent to the framework.
         """
-        if task.told_state not in TERMINAL:
+        if task.last_sent_state not in TERMINAL:
             message = "Reconciliation: Task is unknown to the agent"
             status = self._state.make_status(
                 framework, task.id, task.agent_id, TaskState.TASK_GONE, _Reason.REASON_RECONCILIATION, message

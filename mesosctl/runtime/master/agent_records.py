@@ -56,7 +56,7 @@ class AgentRecords:
         """Return why the agent cannot be stored, or None."""
         # Check the record with all its optional fields set, as a later update may set them.
         record = AgentRecord(agent.info, agent.ip, agent.registered, unreachable=agent.registered, answers_probes=True)
-        return self._registrar.problem(AGENTS, agent.id, record)
+        return self._registrar.find_size_problem(AGENTS, agent.id, record)
 
     def store(self, agent: RegisteredAgent, unreachable: float | None, done: Done) -> None:
         """Store an agent as admitted or, if `unreachable` is a time, as unreachable since then.

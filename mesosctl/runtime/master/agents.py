@@ -40,7 +40,7 @@ from mesosctl.runtime.master.agent_records import AgentRecords
 from mesosctl.runtime.master.host_watch import HostWatch
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.rate_limits import RateLimiter
-from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent, Unreachable
+from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent, UnreachableAgent
 from mesosctl.runtime.master.registrar import Done
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
@@ -81,7 +81,7 @@ class Agents:
             if unreachable_since is None:
                 self._state.recovered[agent.id] = agent
             else:
-                self._state.unreachable[agent.id] = Unreachable(
+                self._state.unreachable[agent.id] = UnreachableAgent(
                     agent, TimeInfo(nanoseconds=int(unreachable_since * 1e9))
                 )
 
@@ -351,7 +351,7 @@ class Agents:
         for task in [*agent.tasks.values()]:
             framework = self._state.frameworks[task.framework_id]
             self._report_task_lost(framework, task, state, f"Agent {agent.info.hostname} removed: {cause}")
-            self._tasks.forget(task)
+            self._tasks.mark_completed(task)
         self._drop_registered_agent(agent)
 
     def mark_gone(self, agent_id: str, since: float) -> None:
@@ -405,7 +405,7 @@ class Agents:
             self._report_task_lost(framework, task, TaskState.TASK_UNREACHABLE, "health check timed out", time)
             framework.mark_task_unreachable(task)
 
-        self._state.unreachable[agent.id] = Unreachable(agent, time)
+        self._state.unreachable[agent.id] = UnreachableAgent(agent, time)
         self._drop_registered_agent(agent)
 
     def _give_up_on_agent(self, agent: RegisteredAgent) -> None:
@@ -420,7 +420,7 @@ class Agents:
             if self._state.recovered.pop(agent.id, None):
                 log.warning("Agent %s did not come back after the failover: marking it unreachable", agent)
                 self._state.counters["recovery_slave_removals"] += 1
-                self._state.unreachable[agent.id] = Unreachable(agent, TimeInfo(nanoseconds=int(since * 1e9)))
+                self._state.unreachable[agent.id] = UnreachableAgent(agent, TimeInfo(nanoseconds=int(since * 1e9)))
                 self._announce_failure(agent)
 
         self._departing.add(agent.id)
@@ -521,7 +521,7 @@ class Agents:
         self, framework: Framework, task: MasterTask, state: TaskState, message: str, since: TimeInfo | None = None
     ) -> None:
         """Tell a framework that one of its tasks was lost together with the task's agent."""
-        if task.told_state in TERMINAL:
+        if task.last_sent_state in TERMINAL:
             # The framework already knows that the task has ended, even if it has not acknowledged that.
             return
 
@@ -533,7 +533,7 @@ class Agents:
             unreachable_time=since,
         )
         self._state.send_status_update(framework, status)
-        self._tasks.record(task, status, status, recover=False)
+        self._tasks.record_status(task, status, status, recover=False)
 
     def _drop_registered_agent(self, agent: RegisteredAgent) -> None:
         """Forget a departed agent's executors, offers and tasks, and tell operators and frameworks that it has left."""

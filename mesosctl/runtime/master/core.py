@@ -76,7 +76,9 @@ class Master:
         self.maintenance.recover()
         self.draining.recover()
         self._agents.recover()
-        self.state.allocator.recover(len(self.state.recovered), self.state.quotas.values(), self.state.weights)
+        self.state.allocator.restore_after_election(
+            len(self.state.recovered), self.state.quotas.values(), self.state.weights
+        )
         # Every part has read its records. Free the memory of the registrar's copy by giving it an empty registry.
         self.state.registrar.recover({})
 

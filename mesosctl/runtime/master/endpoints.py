@@ -4,8 +4,8 @@ The routes for schedulers and agents are in `server.py`.
 
 A *view* is a function that turns the master's state into the JSON of a read-only endpoint such as `/state`. These
 endpoints are older than the operator API, and treat every HTTP method like GET. A view gets a `Permit`, which says what
-the requesting user may see. A view can return a long list as `Later(function, items)`. The function is then applied to
-the items only while the response is being encoded, in small batches, so that the master stays responsive.
+the requesting user may see. A view can return a long list as `LazyList(function, items)`. The function is then applied
+to the items only while the response is being encoded, in small batches, so that the master stays responsive.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.authentication import permit_of
-from mesosctl.runtime.http.common_endpoints import common_routes, view_route, with_older_names
+from mesosctl.runtime.http.common_endpoints import add_json_aliases, common_routes, view_route
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.http.log_level import LogLevel
 from mesosctl.runtime.http.numbers import parse_whole_number
-from mesosctl.runtime.http.pieces import Later, SharedResponses
+from mesosctl.runtime.http.pieces import LazyList, SharedResponses
 from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.system import system_metrics
-from mesosctl.runtime.master.agent_files import agent_file_routes
+from mesosctl.runtime.master.agent_files import agent_proxy_routes
 from mesosctl.runtime.master.agent_usage import agent_usage_route
 from mesosctl.runtime.master.operator import older
 from mesosctl.runtime.master.operator.api import MasterOperatorApi
@@ -89,7 +89,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
 
     views: dict[str, View] = {
         "/state": lambda state, query, permit: make_state_view(
-            state, describe_version(), flags if permit.allows("view_flags") else None, Later
+            state, describe_version(), flags if permit.allows("view_flags") else None, LazyList
         ),
         "/state-summary": lambda state, query, permit: make_summary_view(state),
         "/slaves": _build_agents_view,
@@ -102,7 +102,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
     view_routes = (view_route(path, partial(_answer_with_view, state, shared, view)) for path, view in views.items())
     return [
         # These three views are also served under their deprecated names, such as `/state.json`.
-        *with_older_names(view_routes, "/state", "/tasks", "/roles"),
+        *add_json_aliases(view_routes, "/state", "/tasks", "/roles"),
         web.route(hdrs.METH_ANY, "/redirect", partial(_redirect_to_this_master, state)),
         *common_routes(context),
         *MasterOperatorApi(context).routes(),
@@ -110,7 +110,7 @@ def build_routes(server: Server, flags: Mapping[str, str], tls: Client | None = 
         *older.build_routes(context),
         *page_routes("master"),
         agent_usage_route(server, tls),
-        *agent_file_routes(server, tls, delegates="logins" in flags),
+        *agent_proxy_routes(server, tls, delegates="logins" in flags),
     ]
 
 
@@ -121,13 +121,13 @@ def _answer_with_view(state: State, shared: SharedResponses, view: View, request
     things. `permit.viewer` is equal for such users.
     """
     permit = permit_of(request)
-    key = view, permit.viewer, tuple(sorted(request.query.items()))
+    key = view, permit.visibility_key, tuple(sorted(request.query.items()))
 
     def build_content() -> object:
         visible_state = filter_state(state, permit)
         return redact_for_caller(permit, view(visible_state, request.query, permit))
 
-    return shared.answer(key, build_content)
+    return shared.get_json(key, build_content)
 
 
 async def _redirect_to_this_master(state: State, request: web.Request) -> web.StreamResponse:
@@ -146,7 +146,7 @@ def _build_agents_view(state: State, query: Mapping[str, str], permit: Permit) -
     recovered = [
         make_recovered_agent_view(agent) for agent in state.recovered.values() if requested_id in (None, agent.id)
     ]
-    return {"slaves": Later(make_full_agent_view, agents), "recovered_slaves": recovered}
+    return {"slaves": LazyList(make_full_agent_view, agents), "recovered_slaves": recovered}
 
 
 def _build_frameworks_view(state: State, query: Mapping[str, str], permit: Permit) -> object:
@@ -154,12 +154,12 @@ def _build_frameworks_view(state: State, query: Mapping[str, str], permit: Permi
     requested_id = query.get("framework_id")
     return {
         "frameworks": [
-            make_framework_view(framework, Later)
+            make_framework_view(framework, LazyList)
             for framework in state.frameworks.values()
             if requested_id in (None, framework.id)
         ],
         "completed_frameworks": [
-            make_framework_view(framework, Later)
+            make_framework_view(framework, LazyList)
             for framework in state.completed.values()
             if requested_id in (None, framework.id)
         ],

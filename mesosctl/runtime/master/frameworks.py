@@ -253,7 +253,7 @@ class Frameworks:
 
     def _find_roles_problem(self, info: FrameworkInfo) -> str | None:
         """Return an error message if the access control lists forbid one of the framework's roles, or else None."""
-        permit, roles = self._state.permit(info), get_framework_roles(info)
+        permit, roles = self._state.make_permit(info), get_framework_roles(info)
         if all(permit.allows("register_frameworks", role) for role in roles):
             return None
         return f"Not authorized to use roles '{{ {', '.join(sorted(roles))} }}'"
@@ -346,8 +346,8 @@ class Frameworks:
         """Record that a task of a removed framework was killed, unless it has ended already, and forget the task."""
         if not task.ended:
             status = self._make_killed_status(framework, task)
-            self._tasks.record(task, status, status)
-        self._tasks.forget(task)
+            self._tasks.record_status(task, status, status)
+        self._tasks.mark_completed(task)
 
     def _make_killed_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
         """Return the TASK_KILLED status for a task whose framework is being removed."""

@@ -69,7 +69,7 @@ class _Suspect:
     """An agent that has an unanswered ping, has disconnected, or is missing after a failover."""
 
     agent: RegisteredAgent
-    answer_is_due: bool
+    silence_counts: bool
     """Whether the host would answer a probe if it were running. Otherwise a firewall may explain its silence."""
     verdict: _Verdict = _Verdict.OPEN
     silent_probes: int = 0
@@ -102,9 +102,9 @@ class HostWatch:
         self._tests_under_way: set[str] = set()
         """The newly registered agents whose test probe is under way."""
 
-        self._expected = 0
+        self._expected_agent_count = 0
         """The number of agents in the registry when this master began to lead."""
-        self._awaited: list[RegisteredAgent] = []
+        self._suspects_if_missing: list[RegisteredAgent] = []
         """The agents from the registry that become suspects if they are still missing when most other agents are
         back.
         """
@@ -119,9 +119,9 @@ class HostWatch:
         if not self._is_on:
             return
         recovered = self._state.recovered.values()
-        self._expected = len(recovered)
+        self._expected_agent_count = len(recovered)
         if self._state.options.watch_hosts_after_failover:
-            self._awaited = [agent for agent in recovered if agent.answers_probes]
+            self._suspects_if_missing = [agent for agent in recovered if agent.answers_probes]
         self._state.clock.after(ROUND_SECONDS, self._run_round)
 
     def on_admitted(self, agent: RegisteredAgent, *, has_restarted: bool) -> None:
@@ -149,7 +149,7 @@ class HostWatch:
         """
         if self._is_on:
             self._last_heard_round.pop(agent.id, None)
-            self._suspects[agent.id] = _Suspect(agent, answer_is_due=False)
+            self._suspects[agent.id] = _Suspect(agent, silence_counts=False)
 
     def is_lost(self, agent: RegisteredAgent) -> bool:
         suspect = self._suspects.get(agent.id)
@@ -177,14 +177,14 @@ class HostWatch:
         if answer is HostAnswer.SILENT:
             suspect.silent_probes += 1
             # Nothing shows that probes can reach this host, so the cause may be a firewall.
-            if not suspect.answer_is_due:
+            if not suspect.silence_counts:
                 suspect.verdict = _Verdict.LEFT_TO_TIMERS
                 self._set_answers_probes(suspect.agent, answers_probes=False)
             return
 
         suspect.silent_probes = 0
         if answer is HostAnswer.REFUSED:
-            suspect.answer_is_due = True
+            suspect.silence_counts = True
         # A missing agent whose port accepts connections may be frozen, and never take them from its listen queue.
         # Further probes during the usual ten-minute timeout would fill that queue, and the host would then look silent.
         # So stop probing.
@@ -219,21 +219,21 @@ class HostWatch:
         If many agents are still missing after the time that they need to return, none is suspected. They are all left
         to the usual timers.
         """
-        if not self._is_more_than_a_failover():
-            for agent in self._awaited:
+        if not self._is_wider_outage():
+            for agent in self._suspects_if_missing:
                 if agent.id in self._state.recovered:
-                    self._suspects[agent.id] = _Suspect(agent, answer_is_due=True)
-            self._awaited = []
+                    self._suspects[agent.id] = _Suspect(agent, silence_counts=True)
+            self._suspects_if_missing = []
         elif self._round >= RETURN_ROUNDS + 2 * self._rounds_between_pings():
             # The agents have had enough time. A larger cluster gets more time, as it has more rounds between pings.
-            self._awaited = []
+            self._suspects_if_missing = []
 
-    def _is_more_than_a_failover(self) -> bool:
+    def _is_wider_outage(self) -> bool:
         """Return whether a failover of the master cannot explain how many agents are missing or in `_unusual_returns`.
 
         In that case the network may be split, or the whole cluster may be starting.
         """
-        return _is_too_many(len(self._state.recovered) + len(self._unusual_returns), self._expected)
+        return _is_too_many(len(self._state.recovered) + len(self._unusual_returns), self._expected_agent_count)
 
     def _judge_suspects(self) -> None:
         """Report as lost the hosts that have been silent for long enough, unless too many are silent at once."""
@@ -250,18 +250,18 @@ class HostWatch:
         # all these hosts.
         required_silent_probes = SILENT_PROBES + self._rounds_between_pings() - 1
         for suspect in undecided:
-            if suspect.silent_probes >= required_silent_probes and self._is_credible(suspect):
+            if suspect.silent_probes >= required_silent_probes and self._can_trust_silence(suspect):
                 log.warning("The host of agent %s is silent", suspect.agent)
                 suspect.verdict = _Verdict.LOST
                 self._on_lost(suspect.agent)
 
-    def _is_credible(self, suspect: _Suspect) -> bool:
+    def _can_trust_silence(self, suspect: _Suspect) -> bool:
         """Return whether a suspect's silence really shows that its host is lost.
 
         Some other registered agent must still be answering. Otherwise this master may be cut off itself. During a wider
         outage, the silence of an agent that is missing after a failover is not trusted either.
         """
-        if suspect.agent.id in self._state.recovered and self._is_more_than_a_failover():
+        if suspect.agent.id in self._state.recovered and self._is_wider_outage():
             return False
         return any(agent_id in self._state.agents for agent_id in self._last_heard_round)
 
@@ -291,7 +291,7 @@ class HostWatch:
         for agent_id in quiet_ids:
             del self._last_heard_round[agent_id]
             if agent := self._state.agents.get(agent_id):
-                self._suspects[agent_id] = _Suspect(agent, answer_is_due=True)
+                self._suspects[agent_id] = _Suspect(agent, silence_counts=True)
 
     def _ping_suspects(self) -> None:
         for suspect in list(self._suspects.values()):

@@ -113,7 +113,7 @@ class Leadership:
         Call this before sending anything.
         """
         if self.is_ready and self._election is not None:
-            if not self._election.valid:
+            if not self._election.has_valid_lease:
                 abort("Lost the session with ZooKeeper, and with it leadership")
             if not self._election.leads:
                 abort("Lost leadership")

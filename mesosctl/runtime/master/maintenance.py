@@ -128,7 +128,7 @@ class Maintenance:
 
         return self._make_change(new_machines)
 
-    def start(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
+    def take_down(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that takes machines down. Raises Refusal (400) unless all of them are draining."""
         new_machines = dict(self._machines)
         for key, machine in self._find_machines_in_mode(machine_ids, _Mode.DRAINING, "brought down"):
@@ -137,7 +137,7 @@ class Maintenance:
             )
         return self._make_change(new_machines)
 
-    def stop(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
+    def bring_up(self, machine_ids: tuple[MachineID, ...]) -> RegistryChange:
         """Return the change that brings machines up again and removes them from the schedule.
 
         Raises Refusal (400) unless all of them are down.

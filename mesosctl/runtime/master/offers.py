@@ -176,7 +176,7 @@ def build_offer_message(offer: MasterOffer, framework: Framework, agent: Registe
     Only a MULTI_ROLE framework is told which role the resources are allocated to. The framework's capabilities also
     determine the format of reservations.
     """
-    multi_role = framework.can(Capability.MULTI_ROLE)
+    multi_role = framework.has_capability(Capability.MULTI_ROLE)
     resources = offer.resources if multi_role else offer.resources.to_unallocated()
 
     return wire.Offer(

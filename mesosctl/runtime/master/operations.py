@@ -27,7 +27,7 @@ _MAX_RETRY_SECONDS = 600.0
 
 
 @dataclass
-class _Waiting:
+class _UnacknowledgedOperation:
     """A finished operation whose status has not been acknowledged, with the timer for repeating it."""
 
     operation: wire.Operation
@@ -39,7 +39,7 @@ class Operations:
 
     def __init__(self, state: State) -> None:
         self._state = state
-        self._waiting: dict[tuple[str, str], _Waiting] = {}
+        self._waiting: dict[tuple[str, str], _UnacknowledgedOperation] = {}
         """The unacknowledged operations, by framework id and operation id."""
 
     def report_failed(
@@ -147,7 +147,7 @@ class Operations:
         timer = self._state.clock.after(
             seconds, lambda: self._send_until_acknowledged(key, operation, min(2 * seconds, _MAX_RETRY_SECONDS))
         )
-        self._waiting[key] = _Waiting(operation, timer)
+        self._waiting[key] = _UnacknowledgedOperation(operation, timer)
         self._send(framework, operation.latest_status)
 
     def _send(self, framework: Framework, status: OperationStatus) -> None:

@@ -164,7 +164,7 @@ class Quotas:
         # The allocator counts offered resources as consumed, but the role is not using them yet.
         for offer in self._state.offers.values():
             if offer.role == config.role or is_below(offer.role, config.role):
-                consumed.take(offer.resources.select_unreserved().quantities())
+                consumed.subtract(offer.resources.select_unreserved().quantities())
 
         if all(consumed.get(name, 0) <= to_thousandths(limit.value) for name, limit in config.limits.items()):
             return None

@@ -98,7 +98,7 @@ class MasterReconciliation:
     def _make_latest_status(self, framework: Framework, task: MasterTask) -> TaskStatus:
         """Return a status that repeats the task's state as it was last sent to the framework (`task.told`)."""
         status = self._state.make_status(
-            framework, task.id, task.agent_id, task.told_state, _REASON, "Reconciliation: Latest task state"
+            framework, task.id, task.agent_id, task.last_sent_state, _REASON, "Reconciliation: Latest task state"
         )
         return msgspec.structs.replace(
             status,

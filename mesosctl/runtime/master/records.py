@@ -73,7 +73,7 @@ class MasterTask(Struct, eq=False, gc=False):
         return self.info.task_id.value
 
     @property
-    def told_state(self) -> TaskState:
+    def last_sent_state(self) -> TaskState:
         """The state that the framework knows."""
         return self.told.state if self.told else self.state
 
@@ -189,17 +189,17 @@ class Framework:
 
     @property
     def roles(self) -> tuple[str, ...]:
-        if self.can(Capability.MULTI_ROLE):
+        if self.has_capability(Capability.MULTI_ROLE):
             return self.info.roles
         return (self.info.role or "*",)
 
-    def can(self, capability: Capability) -> bool:
+    def has_capability(self, capability: Capability) -> bool:
         return any(declared.type is capability for declared in self.info.capabilities)
 
     @property
     def form(self) -> Form:
         """The format of reservations that the framework understands."""
-        return Form.REFINED if self.can(Capability.RESERVATION_REFINEMENT) else Form.SIMPLE
+        return Form.REFINED if self.has_capability(Capability.RESERVATION_REFINEMENT) else Form.SIMPLE
 
     def complete(self, task: MasterTask) -> None:
         """Move a task from `tasks` to the history."""
@@ -334,7 +334,7 @@ class RegisteredAgent:
         self.order = agent.order
         self.answers_probes = agent.answers_probes
 
-    def hold(self, framework: Framework, resources: Resources) -> None:
+    def add_used_resources(self, framework: Framework, resources: Resources) -> None:
         """Count resources as used by a framework, both on this agent and in the framework's total."""
         self.used[framework.id] = self.used.get(framework.id, NOTHING) + resources
         framework.used = framework.used + resources
@@ -346,7 +346,7 @@ class RegisteredAgent:
             oldest_uuid = next(iter(self.acknowledged))
             del self.acknowledged[oldest_uuid]
 
-    def release(self, framework: Framework, resources: Resources) -> None:
+    def subtract_used_resources(self, framework: Framework, resources: Resources) -> None:
         """Stop counting resources as used by a framework, both on this agent and in the framework's total."""
         remaining = self.used.get(framework.id, NOTHING) - resources
         if remaining:
@@ -362,7 +362,7 @@ def format_agent_pid(ip: str, port: int) -> str:
 
 
 @dataclass(frozen=True)
-class Unreachable:
+class UnreachableAgent:
     """An agent that the master has marked unreachable, with the time of that decision."""
 
     agent: RegisteredAgent

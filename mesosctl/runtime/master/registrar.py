@@ -98,7 +98,7 @@ class Registrar:
                 self.unreadable[f"{kind.name}/{name}"] = f"it cannot be read: {error}"
         return records
 
-    def problem(self, kind: RecordKind[T], name: str, record: T | None) -> str | None:
+    def find_size_problem(self, kind: RecordKind[T], name: str, record: T | None) -> str | None:
         """Return why `put` would refuse this record, or None. Deleting a record is always possible."""
         if record is None:
             return None
@@ -113,7 +113,7 @@ class Registrar:
 
         Raises ValueError if the name or the record is too large.
         """
-        if problem := self.problem(kind, name, record):
+        if problem := self.find_size_problem(kind, name, record):
             raise ValueError(problem)
 
         value = None if record is None else self._encode(record)
@@ -181,7 +181,7 @@ def commit(change: RegistryChange, registrar: Registrar, done: Callable[[], None
     Raises Refusal (400), and writes nothing, if a record is too large.
     """
     for record in change.records:
-        if problem := registrar.problem(*record):
+        if problem := registrar.find_size_problem(*record):
             raise Refusal(400, problem)
 
     def on_stored() -> None:

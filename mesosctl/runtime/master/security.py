@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.http.authentication import Access, Authentication, check_basic
+from mesosctl.runtime.http.authentication import Authentication, Realm, validate_basic_authentication
 from mesosctl.runtime.http.credentials import read_credentials
 from mesosctl.runtime.http.logins import Logins
 
@@ -23,11 +23,11 @@ def build_authentication(flags: MasterFlags, logins: Logins) -> Authentication:
     which Apache Mesos would not start either, such as authentication without any credentials.
     """
     # For each kind of access that needs credentials, the names of its authenticators, or None if no flag names any.
-    authenticators: dict[Access, str | None] = {}
+    authenticators: dict[Realm, str | None] = {}
     if flags.authenticate_http_readonly:
-        authenticators[Access.READ] = flags.http_authenticators
+        authenticators[Realm.READ] = flags.http_authenticators
     if flags.authenticate_http_readwrite:
-        authenticators[Access.WRITE] = flags.http_authenticators
+        authenticators[Realm.WRITE] = flags.http_authenticators
 
     if flags.authenticate_http_frameworks and flags.http_framework_authenticators is None:
         raise ValueError(
@@ -35,10 +35,10 @@ def build_authentication(flags: MasterFlags, logins: Logins) -> Authentication:
             " `--authenticate_http_frameworks`"
         )
     if flags.authenticate_frameworks or flags.authenticate_http_frameworks:
-        authenticators[Access.SCHEDULER] = flags.http_framework_authenticators
+        authenticators[Realm.SCHEDULER] = flags.http_framework_authenticators
     if flags.authenticate_agents:
-        authenticators[Access.AGENT] = None
+        authenticators[Realm.AGENT] = None
 
     for access, names in authenticators.items():
-        check_basic(names, logins, f"mesos-master-{access.value}")
+        validate_basic_authentication(names, logins, f"mesos-master-{access.value}")
     return Authentication("master", "/master", set(authenticators), logins, flags.acls)

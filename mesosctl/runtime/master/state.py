@@ -22,7 +22,7 @@ from mesosctl.runtime.master.records import (
     MasterTask,
     PendingInverseOffer,
     RegisteredAgent,
-    Unreachable,
+    UnreachableAgent,
 )
 from mesosctl.runtime.master.registrar import Registrar
 from mesosctl.runtime.protocol.basics import AgentID, MachineID, TaskID
@@ -77,7 +77,7 @@ class State:
         """The registered agents by their PID, which is Mesos' name for the address of a process."""
         self.recovered: dict[str, RegisteredAgent] = {}
         """The agents that are in the registry from an earlier master, but have not registered with this master yet."""
-        self.unreachable: dict[str, Unreachable] = {}
+        self.unreachable: dict[str, UnreachableAgent] = {}
         self.gone: dict[str, float] = {}
         """The agents that will never come back under their id, with the time at which they were marked gone."""
 
@@ -109,7 +109,7 @@ class State:
 
         self._next_numbers = {"framework": 0, "agent": 0, "offer": 0}
 
-    def permit(self, framework: FrameworkInfo) -> Permit:
+    def make_permit(self, framework: FrameworkInfo) -> Permit:
         """Return the permissions of a framework."""
         return Permit(self.options.acls, framework.principal)
 
@@ -172,7 +172,7 @@ class State:
         """
         return TaskStatus(
             task_id=TaskID(task_id),
-            state=state_for(framework, state),
+            state=adapt_state_to_framework(framework, state),
             source=TaskStatus.Source.SOURCE_MASTER,
             reason=reason,
             message=message,
@@ -218,8 +218,8 @@ _PARTITION_AWARE_STATES = frozenset(
 """The task states that only frameworks with the PARTITION_AWARE capability understand."""
 
 
-def state_for(framework: Framework, state: TaskState) -> TaskState:
+def adapt_state_to_framework(framework: Framework, state: TaskState) -> TaskState:
     """Return `state` if the framework understands it, and TASK_LOST otherwise."""
-    if state in _PARTITION_AWARE_STATES and not framework.can(Capability.PARTITION_AWARE):
+    if state in _PARTITION_AWARE_STATES and not framework.has_capability(Capability.PARTITION_AWARE):
         return TaskState.TASK_LOST
     return state

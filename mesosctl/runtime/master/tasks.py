@@ -36,22 +36,22 @@ class MasterTasks:
         framework.tasks[task.id] = task
         agent.tasks[framework.id, task.id] = task
         if not task.ended:
-            agent.hold(framework, task.resources)
+            agent.add_used_resources(framework, task.resources)
         self._state.changed(TaskAdded(task))
 
     def add_executor(self, framework: Framework, agent: RegisteredAgent, executor: MasterExecutor) -> None:
         framework.executors[agent.id, executor.id] = executor
         agent.executors[framework.id, executor.id] = executor
-        agent.hold(framework, executor.resources)
+        agent.add_used_resources(framework, executor.resources)
 
     def _free_resources(self, task: MasterTask, *, recover: bool) -> None:
         """Stop counting a task's resources as used. If `recover` is true, also give them back to the allocator."""
         framework, agent = self._state.frameworks[task.framework_id], self._state.agents[task.agent_id]
-        agent.release(framework, task.resources)
+        agent.subtract_used_resources(framework, task.resources)
         if recover:
             self._state.allocator.recover_resources(framework.id, agent.id, task.resources)
 
-    def forget(self, task: MasterTask) -> None:
+    def mark_completed(self, task: MasterTask) -> None:
         """Move a task to its framework's completed tasks. Call this once the scheduler knows that the task has
         ended.
         """
@@ -69,7 +69,7 @@ class MasterTasks:
         framework, agent = self._state.frameworks[executor.framework_id], self._state.agents[executor.agent_id]
         framework.executors.pop((agent.id, executor.id), None)
         agent.executors.pop((framework.id, executor.id), None)
-        agent.release(framework, executor.resources)
+        agent.subtract_used_resources(framework, executor.resources)
         if recover and executor.resources:
             self._state.allocator.recover_resources(framework.id, agent.id, executor.resources)
 
@@ -78,7 +78,7 @@ class MasterTasks:
     def on_status_update(self, agent: RegisteredAgent, message: agent_protocol.StatusUpdate) -> None:
         """Forward an agent's status update to the scheduler, and record the task's new state."""
         framework = self._state.frameworks.get(message.framework_id.value)
-        self._count("status_update", is_valid=framework is not None)
+        self._count_message("status_update", is_valid=framework is not None)
         if framework is None:
             return
 
@@ -94,9 +94,9 @@ class MasterTasks:
         task = agent.tasks.get((framework.id, status.task_id.value))
         if task is not None:
             latest = _adjust_for_draining(message.latest, framework, agent) if message.latest else status
-            self.record(task, status, latest)
+            self.record_status(task, status, latest)
 
-    def record(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
+    def record_status(self, task: MasterTask, status: TaskStatus, latest: TaskStatus, *, recover: bool = True) -> None:
         """Record a task's status, and free its resources if it has just ended or become unreachable.
 
         `status` was just sent to the scheduler. `latest` is the task's newest status on the agent. The two can differ,
@@ -142,7 +142,7 @@ class MasterTasks:
             return
 
         framework = self._state.frameworks.get(message.framework_id.value)
-        self._count("executor_to_framework_message", is_valid=framework is not None)
+        self._count_message("executor_to_framework_message", is_valid=framework is not None)
         if framework is not None:
             event = Event.Message(agent_id=AgentID(agent.id), executor_id=message.executor_id, data=message.data)
             self._state.send(framework, Event(type=Event.Type.MESSAGE, message=event))
@@ -156,7 +156,7 @@ class MasterTasks:
         acknowledgement, and can then send it again.
         """
         agent = self._state.agents.get(call.agent_id.value)
-        self._count("status_update_acknowledgement", is_valid=agent is not None)
+        self._count_message("status_update_acknowledgement", is_valid=agent is not None)
         if agent is None and (unreachable := self._state.unreachable.get(call.agent_id.value)):
             agent = unreachable.agent
         if agent is not None:
@@ -171,13 +171,13 @@ class MasterTasks:
         if task and task.told:
             acknowledges_end = task.told.state in TERMINAL and task.told.uuid == uuid
             if acknowledges_end:
-                self.forget(task)
+                self.mark_completed(task)
         self._state.send_to_agent(agent, agent_protocol.Acknowledge(framework.framework_id, task_id, uuid))
 
     def forward_scheduler_message(self, framework: Framework, call: Call.Message) -> None:
         """Forward a scheduler's message to the agent that runs the executor."""
         agent = self._state.agents.get(call.agent_id.value)
-        self._count("framework_to_executor_message", is_valid=agent is not None)
+        self._count_message("framework_to_executor_message", is_valid=agent is not None)
         if agent is not None:
             self._state.send_to_agent(
                 agent, agent_protocol.SchedulerMessage(framework.framework_id, call.executor_id, call.data)
@@ -187,7 +187,7 @@ class MasterTasks:
         if agent := self._state.agents.get(call.agent_id.value):
             self._state.send_to_agent(agent, agent_protocol.ShutdownExecutor(framework.framework_id, call.executor_id))
 
-    def _count(self, message_kind: str, *, is_valid: bool) -> None:
+    def _count_message(self, message_kind: str, *, is_valid: bool) -> None:
         """Count a message for the metrics, under a name such as `valid_status_updates`."""
         validity = "valid" if is_valid else "invalid"
         self._state.counters[f"{validity}_{message_kind}s"] += 1
@@ -212,7 +212,7 @@ def _adjust_for_draining(status: TaskStatus, framework: Framework, agent: Regist
     if agent.drain is None or status.state not in (TaskState.TASK_KILLING, TaskState.TASK_KILLED):
         return status
 
-    reports_gone = agent.drain.config.mark_gone and framework.can(Capability.PARTITION_AWARE)
+    reports_gone = agent.drain.config.mark_gone and framework.has_capability(Capability.PARTITION_AWARE)
     becomes_gone = reports_gone and status.state is TaskState.TASK_KILLED
     state = TaskState.TASK_GONE_BY_OPERATOR if becomes_gone else status.state
     return msgspec.structs.replace(status, state=state, reason=TaskStatus.Reason.REASON_AGENT_DRAINING)

@@ -31,7 +31,7 @@ class Weights:
     def infos(self) -> tuple[WeightInfo, ...]:
         return tuple(WeightInfo(role=role, weight=weight) for role, weight in self._state.weights.items())
 
-    def update(self, infos: Iterable[WeightInfo]) -> RegistryChange:
+    def prepare_update(self, infos: Iterable[WeightInfo]) -> RegistryChange:
         """Return the change that sets the weights of these roles. Nothing happens until the caller commits the change.
 
         If any framework uses one of these roles, the change also rescinds all offers, so that the resources are shared

@@ -73,21 +73,21 @@ class NamesController:
         self._registration = DomainRegistration(settings)
         """Keeps the cluster's domains registered with systemd-resolved."""
         self._network = NetworkWatch(settings, script=settings_file.with_name("network"))
-        self._dns = resolv_conf.read_host(settings)
+        self._host_dns = resolv_conf.read_host(settings)
         """The DNS configuration of the host and of Docker."""
 
         self._records_by_app: dict[str, tuple[NamedApp, records.Records]] = {}
-        self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
+        self._inputs_of_cached_records: tuple[dict[str, str], NamesSettings, list[str]] | None = None
         """The host addresses, settings and unresolved hosts that were used to build `_records_by_app`."""
 
         self._is_serving = False
         """Whether the resolver answers, so that tasks should use it."""
         self._unreachable_tasks: set[Upstream] = set()
-        self._mounted: tuple[bool, _FileIdentity | None] | None = None
+        self._state_at_last_mount: tuple[bool, _FileIdentity | None] | None = None
         """`_is_serving` and the identity of the host's resolv.conf, at the time when the tasks' mounts were last
         updated.
         """
-        self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
+        self._last_errors = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
         """The error messages of the last update, the last reload of files, and the last save. Each is empty after a
         success.
         """
@@ -162,11 +162,11 @@ class NamesController:
             dns_records |= records.build_probe_records(probe_address(self._settings))
         unbound_error = await _run_and_get_error(self._unbound.serve(dns_records))
 
-        self._troubles[NamesTrouble.UPDATE] = unbound_error or haproxy_error
+        self._last_errors[NamesTrouble.UPDATE] = unbound_error or haproxy_error
         self._write_status()
 
     def _build_forwarding_rules(self) -> ForwardingRules:
-        clients = self._dns.servers_by_client(self._settings.address)
+        clients = self._host_dns.servers_by_client(self._settings.address)
         return ForwardingRules(
             zones=records.ZONES, authority=unbound.ADDRESS, port=self._settings.port, clients=clients
         )
@@ -178,8 +178,8 @@ class NamesController:
         """
         feed, known, settings = self._feed, self._feed.known, self._settings
         inputs = (known.hosts, settings, feed.unresolved)
-        if inputs != self._records_basis:
-            self._records_basis, self._records_by_app = inputs, {}
+        if inputs != self._inputs_of_cached_records:
+            self._inputs_of_cached_records, self._records_by_app = inputs, {}
             # The feed resolves every host that `feed.address_of` was asked about. Make it forget them, since some may
             # no longer be needed. Rebuilding all records below registers the needed hosts again.
             feed.forget_hosts()
@@ -227,14 +227,14 @@ class NamesController:
         """Write the tasks' resolv.conf files. If necessary, also mount them into the running tasks, or unmount them."""
         settings = self._settings
         reachable = self._network.containers_reach_resolver
-        resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
+        resolv_conf.publish(settings, self._host_dns, serving=self._is_serving, reachable=reachable)
 
         # Mount again if the host has replaced its own resolv.conf, because the kernel then detaches the mounts over
         # that file in all tasks.
         mount_state = (self._is_serving, _get_file_identity(settings.resolv_conf))
-        if mount_state != self._mounted:
+        if mount_state != self._state_at_last_mount:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
-            self._mounted = mount_state
+            self._state_at_last_mount = mount_state
 
     async def _watch_files_and_programs(self) -> None:
         """Reload the settings and the host's DNS files when they change.
@@ -260,15 +260,15 @@ class NamesController:
         file.
         """
         try:
-            self._dns = resolv_conf.read_host(self._settings)
+            self._host_dns = resolv_conf.read_host(self._settings)
             await self._forwarder.serve(self._build_forwarding_rules())
             self._publish_resolv_conf()
             settings = msgspec.json.decode(self._settings_file.read_bytes(), type=NamesSettings)
         except _FAILURES as error:
-            self._troubles[NamesTrouble.FILES] = str(error)
+            self._last_errors[NamesTrouble.FILES] = str(error)
             return
 
-        self._troubles[NamesTrouble.FILES] = ""
+        self._last_errors[NamesTrouble.FILES] = ""
         if settings != self._settings:
             self._settings = settings
             self._changed.set()
@@ -280,12 +280,12 @@ class NamesController:
         changed to list the host's DNS servers. Otherwise the tasks could not resolve any name.
         """
         while True:
-            await self._network.check_and_repair(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
+            await self._network.check_and_repair(self._host_dns.bridge_networks, has_vips=self._balancer.has_vips)
             self._is_serving = self._network.resolver_answers
             # Reload even if no file has changed, because the reload also picks up changes of Docker's networks.
             await self._reload_files()
             await self._save_known_names()
-            if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
+            if self._last_errors[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
             self._write_status()
             await asyncio.sleep(_HEALTH_CHECK_SECONDS)
@@ -306,9 +306,9 @@ class NamesController:
     async def _save_known_names(self) -> None:
         try:
             await self._feed.save()
-            self._troubles[NamesTrouble.DISK] = ""
+            self._last_errors[NamesTrouble.DISK] = ""
         except OSError as error:
-            self._troubles[NamesTrouble.DISK] = f"cannot write to {self._settings.work_dir}: {error.strerror}"
+            self._last_errors[NamesTrouble.DISK] = f"cannot write to {self._settings.work_dir}: {error.strerror}"
 
     def _list_findings(self) -> Iterator[NamesFinding]:
         """Yield the current problems of the service as a whole, the most serious first."""
@@ -316,7 +316,7 @@ class NamesController:
         if _get_file_identity(self._settings.resolv_conf) is None:
             yield NamesFinding(NamesTrouble.RESOLV_CONF, f"there is no {self._settings.resolv_conf}")
         yield from self._registration.findings()
-        yield from (NamesFinding(code, message) for code, message in self._troubles.items() if message)
+        yield from (NamesFinding(code, message) for code, message in self._last_errors.items() if message)
         if self._feed.trouble:
             yield NamesFinding(NamesTrouble.MARATHON, self._feed.trouble)
         for host in self._feed.unresolved:

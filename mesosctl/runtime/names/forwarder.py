@@ -221,13 +221,13 @@ async def _serve(datagrams: socket.socket, listener: socket.socket) -> None:
     server.close()
     for _ in range(_LINGER_SECONDS):
         await asyncio.sleep(1)
-        if not _is_free(datagrams.getsockname()):
+        if not _is_tcp_port_free(datagrams.getsockname()):
             break
     # Let the lookups in progress finish.
     await asyncio.sleep(1)
 
 
-def _is_free(address: tuple[str, int]) -> bool:
+def _is_tcp_port_free(address: tuple[str, int]) -> bool:
     """Return whether the TCP port can be bound.
 
     It cannot be bound once a new forwarder listens on it, or if the host has lost the IP address.

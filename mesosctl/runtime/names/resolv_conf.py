@@ -60,7 +60,7 @@ class HostDns(NamedTuple):
 
     host: ResolvConf
     bridge: ResolvConf
-    engine_has_servers: bool
+    docker_has_dns_servers: bool
     """Whether Docker's `dns` setting lists servers. If so, containers' queries go to those servers, not to the
     host's.
     """
@@ -79,7 +79,7 @@ class HostDns(NamedTuple):
         cluster.
         """
         own_network = "127.0.0.0/8" if ipaddress.ip_address(resolver).is_loopback else f"{resolver}/32"
-        for_containers = self.bridge.servers if self.engine_has_servers else self.host.servers
+        for_containers = self.bridge.servers if self.docker_has_dns_servers else self.host.servers
         return {own_network: self.host.servers} | dict.fromkeys(self.bridge_networks, for_containers)
 
 
@@ -165,7 +165,7 @@ def read_host(settings: NamesSettings) -> HostDns:
             search=docker.search or inherited.search,
             options=docker.options or inherited.options,
         ),
-        engine_has_servers=bool(docker.servers),
+        docker_has_dns_servers=bool(docker.servers),
         bridge_networks=tuple(sorted(str(route.network) for route in bridges)),
         knows_default_bridge=any(route.device == default_bridge for route in bridges),
     )

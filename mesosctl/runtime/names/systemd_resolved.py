@@ -53,7 +53,7 @@ class DomainRegistration:
         """
         failed_last_time = False
         while True:
-            error = await self._register() if self._is_needed() else ""
+            error = await self._register() if self._needs_registration() else ""
             if error and not failed_last_time:
                 log.warning("systemd-resolved has not accepted our domains, trying again: %s", error)
 
@@ -68,7 +68,7 @@ class DomainRegistration:
             message = f"systemd-resolved does not take the cluster's domains: {self._repeated_error}"
             yield NamesFinding(NamesTrouble.SYSTEMD_RESOLVED, message)
 
-    def _is_needed(self) -> bool:
+    def _needs_registration(self) -> bool:
         """Return whether systemd-resolved is present, and lacks the domains or the DNS server for the link."""
         if not self._link or not _RUN_DIR.exists():
             return False

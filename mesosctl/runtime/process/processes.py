@@ -152,7 +152,7 @@ def children_of_self() -> set[int]:
         return {int(pid) for pid in file.read().split()}
 
 
-def sandbox_of(pid: int) -> str | None:
+def read_sandbox_of(pid: int) -> str | None:
     """Return a process's sandbox directory from its variable MESOS_DIRECTORY, or None if that is unset.
 
     Raises OSError.

@@ -26,7 +26,7 @@ MAX_MESSAGE_BYTES = 1 << 20
 
 # The names of environment variables through which the agent configures an executor.
 DOCKER_SETTINGS_VARIABLE = "MESOSCTL_DOCKER_PLACE"
-"""The agent's settings for a Docker container (`mesosctl.runtime.docker.create.ContainerPlace`), as JSON."""
+"""The agent's settings for a Docker container (`mesosctl.runtime.docker.create.ContainerSettings`), as JSON."""
 CUSTOM_EXECUTOR_VARIABLE = "MESOSCTL_DOCKER_EXECUTOR"
 """The ExecutorInfo of a framework's own executor in a docker container, as JSON."""
 EXECUTOR_KIND_VARIABLE = "MESOSCTL_EXECUTOR"

@@ -43,7 +43,7 @@ class TaskProcess:
         """`exited` is called with the command's wait status, once all processes of the task have exited."""
         self._environment = environment
         self._user = user
-        self._exited = exited
+        self._on_exit = exited
         self._pid: int | None = None
         self._terminal: Terminal | None = None
         self._check_pids: set[int] = set()
@@ -187,7 +187,7 @@ class TaskProcess:
         if status is not None:
             if self._terminal:
                 self._terminal.close()
-            self._exited(status)
+            self._on_exit(status)
 
 
 def _wake_up(number: int, frame: object) -> None:

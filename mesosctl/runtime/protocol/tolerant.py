@@ -113,7 +113,7 @@ def _convert_map(field: Field, value: Any) -> dict[str, Any]:
     if value is None:
         return {}
     if not isinstance(value, dict):
-        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_get_json_type_name(value)} for field '{field.name}'")
     # Protobuf treats a map as a list of entries with a key (field 1) and a value (field 2). Convert each value as if it
     # were that second field.
     value_field = Field(name="value", number=2, label="optional", kind=field.kind, type=field.type)
@@ -150,10 +150,10 @@ def _convert_values(field: Field, value: Any) -> Iterator[Any]:
     elif field.kind == "double" or field.kind in _INTEGER_RANGES:
         yield _convert_number(field, value)
     else:
-        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_get_json_type_name(value)} for field '{field.name}'")
 
 
-def _name_json_type(value: Any) -> str:
+def _get_json_type_name(value: Any) -> str:
     if isinstance(value, bool):
         return "boolean"
     names: dict[type, str] = {dict: "object", list: "array", str: "string"}
@@ -175,7 +175,7 @@ def _decode_base64(field: Field, text: str) -> bytes:
 def _convert_bool(field: Field, value: Any) -> bool:
     parsed = _unquote(field, value, "boolean")
     if not isinstance(parsed, bool):
-        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_get_json_type_name(value)} for field '{field.name}'")
     return parsed
 
 
@@ -189,7 +189,7 @@ def _convert_number(field: Field, value: Any) -> int | float:
 
     number = _unquote(field, value, "number")
     if isinstance(number, bool) or not isinstance(number, int | float):
-        raise DecodeError(f"Not expecting a JSON {_name_json_type(value)} for field '{field.name}'")
+        raise DecodeError(f"Not expecting a JSON {_get_json_type_name(value)} for field '{field.name}'")
 
     try:
         if field.kind == "double":
@@ -211,7 +211,7 @@ def _unquote(field: Field, value: Any, expected: str) -> Any:
         return value
     try:
         parsed = _parse_text(value)
-        if _name_json_type(parsed) != expected:
+        if _get_json_type_name(parsed) != expected:
             raise DecodeError("Unexpected JSON type parsed")
     except DecodeError as error:
         raise DecodeError(f"Failed to parse '{value}' as a JSON {expected} for field '{field.name}': {error}") from None

@@ -154,10 +154,12 @@ class Resources:
 
         These are the dynamic reservations and the persistent volumes, except those that belong to a resource provider.
         """
-        return self.filter(lambda kind: kind.provider is None and (kind.dynamic or kind.volume))
+        return self.filter(
+            lambda kind: kind.provider is None and (kind.is_dynamically_reserved or kind.is_persistent_volume)
+        )
 
     def persistent_volumes(self) -> Resources:
-        return self.filter(lambda kind: kind.volume)
+        return self.filter(lambda kind: kind.is_persistent_volume)
 
     def revocable(self) -> Resources:
         return self.filter(lambda kind: kind.revocable)
@@ -194,7 +196,7 @@ class Resources:
         """Return the resources with each persistent volume turned back into the disk space that it was made from."""
         amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
-            if kind.volume:
+            if kind.is_persistent_volume:
                 # The amount of a shared volume counts how many copies of the volume are held. Use the volume's size
                 # instead.
                 amount = kind.quantity(amount)
@@ -285,7 +287,7 @@ def _compute_summary(resources: Resources) -> dict[str, float | str]:
     sums: dict[str, Amount] = dict.fromkeys(("cpus", "gpus", "mem", "disk"), 0)
     for kind, amount in resources.items():
         name = f"{kind.name}_revocable" if kind.revocable else kind.name
-        if kind.scalar:
+        if kind.is_scalar:
             amount = kind.quantity(amount)
         sums[name] = plus(sums[name], amount) if name in sums else amount
     return {name: amount / 1000 if isinstance(amount, int) else str(amount) for name, amount in sums.items()}

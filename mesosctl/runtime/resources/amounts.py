@@ -164,7 +164,7 @@ class Quantities(dict[str, int]):
         for name, amount in other.items():
             self[name] = self.get(name, 0) + amount
 
-    def take(self, other: Mapping[str, int]) -> None:
+    def subtract(self, other: Mapping[str, int]) -> None:
         """Subtract in place. A name whose amount is used up is removed, so nothing becomes negative."""
         for name, amount in other.items():
             if name in self:
@@ -175,7 +175,7 @@ class Quantities(dict[str, int]):
 
     def minus(self, other: Mapping[str, int]) -> Quantities:
         rest = Quantities(self)
-        rest.take(other)
+        rest.subtract(other)
         return rest
 
     def contains(self, other: Mapping[str, int]) -> bool:

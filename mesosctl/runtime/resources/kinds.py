@@ -67,12 +67,12 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         return self.reservations[-1].role if self.reservations else None
 
     @property
-    def dynamic(self) -> bool:
+    def is_dynamically_reserved(self) -> bool:
         """Whether the last reservation is dynamic: made by a framework or an operator, and not by the agent's flags."""
         return bool(self.reservations) and self.reservations[-1].type is _DYNAMIC
 
     @property
-    def volume(self) -> bool:
+    def is_persistent_volume(self) -> bool:
         return self.disk is not None and self.disk.persistence is not None
 
     @property
@@ -92,7 +92,7 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         )
 
     @property
-    def scalar(self) -> bool:
+    def is_scalar(self) -> bool:
         return self.type is Value.Type.SCALAR
 
     def allocatable_to(self, role: str) -> bool:
@@ -184,7 +184,7 @@ def make_message(kind: ResourceKind, amount: Amount, form: Form) -> Resource:
     # The older fields can express at most one level of reservation.
     if form is not Form.REFINED and len(reservations) < 2:
         role = kind.role or UNRESERVED
-        if kind.dynamic:
+        if kind.is_dynamically_reserved:
             reservation = Reservation(principal=reservations[0].principal, labels=reservations[0].labels)
     if form is Form.SIMPLE:
         if len(reservations) > 1:

@@ -25,7 +25,7 @@ class Conversion(NamedTuple):
 
     consumed: Resources
     converted: Resources
-    last_copy: bool = False
+    must_be_last_copy: bool = False
     """Whether the conversion fails if another copy of `consumed` would remain.
 
     Each user of a shared volume holds a copy of the volume. DESTROY sets this, so that it cannot destroy a shared
@@ -37,7 +37,7 @@ class Conversion(NamedTuple):
         if not resources.contains(self.consumed):
             raise ResourcesError(f"{resources} does not contain {self.consumed}")
         rest = resources - self.consumed
-        if self.last_copy and rest.contains(self.consumed):
+        if self.must_be_last_copy and rest.contains(self.consumed):
             raise ResourcesError(f"Persistent volume {self.consumed} cannot be removed due to additional shared copies")
         return rest + self.converted
 
@@ -124,7 +124,7 @@ def _iter_conversions(operation: Offer.Operation) -> Iterator[Conversion]:
                 yield Conversion(volume.without_volumes(), volume)
         case _Type.DESTROY if operation.destroy:
             for volume in _iter_volumes(operation.destroy.volumes):
-                yield Conversion(volume, volume.without_volumes(), last_copy=bool(volume.select_shared()))
+                yield Conversion(volume, volume.without_volumes(), must_be_last_copy=bool(volume.select_shared()))
         case _Type.GROW_VOLUME if operation.grow_volume:
             grow = operation.grow_volume
             new_size = _size_in_thousandths(grow.volume) + _size_in_thousandths(grow.addition)
@@ -151,7 +151,7 @@ def _iter_dynamic_reservations(resources: tuple[Resource, ...], unreserved_messa
         reserved = Resources.from_messages((resource,))
         if reserved.select_unreserved():
             raise ResourcesError(unreserved_message)
-        if any(not kind.dynamic for kind, _ in reserved.items()):
+        if any(not kind.is_dynamically_reserved for kind, _ in reserved.items()):
             raise ResourcesError("Missing 'reservation'")
         yield reserved
 

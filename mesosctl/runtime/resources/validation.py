@@ -16,7 +16,7 @@ from mesosctl.runtime.resources.amounts import SCALAR_LIMIT, ResourcesError, to_
 from mesosctl.runtime.resources.kinds import Disk, Reservation, format_disk_source, format_labels
 from mesosctl.runtime.resources.roles import UNRESERVED, check_role, is_below
 
-_TYPES = Reservation.Type
+_ReservationType = Reservation.Type
 
 
 def check_resource(resource: Resource) -> None:
@@ -127,14 +127,14 @@ def _check_stack(stack: tuple[Reservation, ...]) -> None:
             raise ResourcesError('Invalid reservation: role "*" cannot be reserved')
 
     for parent, refinement in itertools.pairwise(stack):
-        if refinement.type is _TYPES.STATIC:
+        if refinement.type is _ReservationType.STATIC:
             raise ResourcesError("Invalid refined reservation: A refined reservation cannot be STATIC")
         if not is_below(refinement.role or "", parent.role or ""):
             raise ResourcesError(
                 f"Invalid refined reservation: role '{refinement.role}' is not a refinement of '{parent.role}'"
             )
 
-    if any(reservation.type is _TYPES.UNKNOWN for reservation in stack):
+    if any(reservation.type is _ReservationType.UNKNOWN for reservation in stack):
         raise ResourcesError("Unsupported 'Resource.ReservationInfo.Type'")
 
 
@@ -161,7 +161,7 @@ def _check_forms_agree(resource: Resource) -> None:
             f" '{single.role}' in 'Resource.reservations'"
         )
 
-    if single.type is _TYPES.STATIC:
+    if single.type is _ReservationType.STATIC:
         if reservation is not None:
             raise ResourcesError(
                 "Invalid resource format: 'Resource.reservation' must not be set if the single reservation in"

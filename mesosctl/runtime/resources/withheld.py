@@ -24,17 +24,21 @@ def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
     ports = Ranges.from_bounds((port, port) for port in withheld.ports)
 
     def remove_withheld_ports(kind: ResourceKind, amount: Amount) -> Amount:
-        if kind.name == "ports" and isinstance(amount, Ranges) and not kind.dynamic:
+        if kind.name == "ports" and isinstance(amount, Ranges) and not kind.is_dynamically_reserved:
             return amount - ports
         return amount
 
-    on_usable_disks = resources.filter(lambda kind: kind.volume or _get_mount_root(kind) not in withheld.disks)
+    on_usable_disks = resources.filter(
+        lambda kind: kind.is_persistent_volume or _get_mount_root(kind) not in withheld.disks
+    )
     return on_usable_disks.map(remove_withheld_ports)
 
 
 def find_mount_disks_with_volumes(resources: Resources) -> frozenset[str]:
     """Return the mount points of the MOUNT disks that hold persistent volumes."""
-    return frozenset(root for kind, _ in resources.items() if kind.volume and (root := _get_mount_root(kind)))
+    return frozenset(
+        root for kind, _ in resources.items() if kind.is_persistent_volume and (root := _get_mount_root(kind))
+    )
 
 
 def _get_mount_root(kind: ResourceKind) -> str | None:

@@ -45,7 +45,7 @@ from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.output import app_json, pod_json
 from mesosctl.shared.marathon_model.pod import Pod
 from mesosctl.shared.marathon_model.secrets import SECRETS_OFF, secret_violations
-from mesosctl.shared.marathon_model.stated_strategy import with_strategy_noted
+from mesosctl.shared.marathon_model.stated_strategy import mark_explicit_strategy
 from mesosctl.shared.marathon_model.validation import validate_app
 from mesosctl.shared.marathon_model.validation_limits import find_excess
 from mesosctl.shared.marathon_model.validation_pod import validate_pod
@@ -55,7 +55,7 @@ Spec = TypeVar("Spec", App, Pod)
 COMMENT_PREFIXES = ("_", "#", "/", "$")
 """A field whose name begins with one of these prefixes counts as a comment, since JSON has no syntax for comments."""
 _KIND_OF_GROUP_MEMBERS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
-_ROUTES = ("restart", "tasks", "versions")
+_APP_SUBPATHS = ("restart", "tasks", "versions")
 """The API's paths below an app, as in `/v2/apps/ID/tasks`. An id with such a last part would be ambiguous."""
 _MAX_ARGUMENT_BYTES = 2**17 - 1
 """The most bytes that Linux passes to a program in one argument, or in one `NAME=value`."""
@@ -92,7 +92,7 @@ class Setup(msgspec.Struct, frozen=True):
     """
 
 
-class StrayField(NamedTuple):
+class UnknownField(NamedTuple):
     """A field in a definition that Marathon does not know, with the details that help to suggest a correction."""
 
     path: str
@@ -139,7 +139,7 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
         raise ValidationError(*invalid, *refused)
     # After parsing, an omitted upgrade strategy looks the same as an explicit strategy with the default values.
     # Deployments treat the two differently, so record which of them the JSON has.
-    return with_strategy_noted(spec, raw, old)
+    return mark_explicit_strategy(spec, raw, old)
 
 
 def _drop_tolerated(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
@@ -174,7 +174,7 @@ def find_refused_fields(kind: Kind, raw: object, setup: Setup) -> list[Violation
     return refused
 
 
-def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
+def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[UnknownField]:
     """Yield the fields in the JSON, at any depth, that no release of Marathon has. Comments are skipped.
 
     For a group, its apps and subgroups are searched too. `prefix` is put before each field's `path`.
@@ -184,7 +184,7 @@ def find_unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[S
         if node is None and not name.startswith(COMMENT_PREFIXES):
             # The first step is always a field's name, so `path` begins with a dot. The dot is dropped below.
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
-            yield StrayField(
+            yield UnknownField(
                 path=prefix + path[1:],
                 name=name,
                 siblings=tuple(steps[-1].parent.children),
@@ -358,8 +358,8 @@ def _check_pod_values(spec: Pod, setup: Setup) -> Iterator[Violation]:
 def _check_app_values(spec: App, setup: Setup) -> Iterator[Violation]:
     """Yield the violations in an app's variables, id, health checks and container."""
     yield from _check_variables(spec.env, "/env")
-    if spec.id.rpartition("/")[2] in _ROUTES:
-        yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")
+    if spec.id.rpartition("/")[2] in _APP_SUBPATHS:
+        yield Violation("/id", f"must not end with any of {', '.join(_APP_SUBPATHS)}, which are paths of the API")
 
     agent_check_protocols = [
         check.protocol for check in spec.healthChecks if re.fullmatch("COMMAND|MESOS_.*", check.protocol)

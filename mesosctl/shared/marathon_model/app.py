@@ -380,7 +380,7 @@ class App(msgspec.Struct, frozen=True):
         return self.container.volumes if self.container else ()
 
     @property
-    def checked(self) -> bool:
+    def has_health_checks(self) -> bool:
         return bool(self.healthChecks)
 
     @property

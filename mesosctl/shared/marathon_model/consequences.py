@@ -101,7 +101,9 @@ def _list_urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
 
 def _list_service_ports(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
     return (
-        str(route.port) for route in _list_served_routes(spec, ingress) if route.port and ingress.allows(route.port)
+        str(route.port)
+        for route in _list_served_routes(spec, ingress)
+        if route.port and ingress.allows_service_port(route.port)
     )
 
 

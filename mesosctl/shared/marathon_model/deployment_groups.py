@@ -35,7 +35,7 @@ class GroupMember(NamedTuple):
     """The claims that an app with different access has won, each with that app's id."""
 
     @property
-    def own_part(self) -> IngressRoute:
+    def route_with_own_claims(self) -> IngressRoute:
         """The route, without the host names and the port that other members serve."""
         lost_claims = [claim for claim, _holder in self.lost]
         # A claim's name is `host name HOST` or `port PORT`.
@@ -97,21 +97,21 @@ def resolve_members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
         yield from _resolve_group(group)
 
 
-def find_new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
+def find_new_claim_conflicts(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
     """Yield the id of each running app that would lose a claim to another app of its group, with an explanation.
 
     `old` and `new` are the apps before and after a change. If the same two apps were already in conflict before the
     change, they are not reported.
     """
-    existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _find_rivalries(old)}
-    for route, claim, rival in _find_rivalries(new):
+    existing_pairs = {frozenset((route.app, rival.app)) for route, _, rival in _find_claim_conflicts(old)}
+    for route, claim, rival in _find_claim_conflicts(new):
         if frozenset((route.app, rival.app)) not in existing_pairs:
             labels = format_differing_labels(route, rival)
             fix = "give both the same labels in one change, or scale one to 0"
             yield route.app, f"it shares {claim} with {rival.app}, but they differ in {labels}; {fix}"
 
 
-def _find_rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
+def _find_claim_conflicts(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
     """Yield a result for each route of a running app that loses a claim to another app.
 
     The result consists of the losing route, the first claim that it loses, and the route that wins this claim.

@@ -91,7 +91,7 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether everybody may reach a route's service port."""
         return self.is_public(route) and (route.publishes_port or not self.private_ports)
 
-    def allows(self, port: int) -> bool:
+    def allows_service_port(self, port: int) -> bool:
         """Return whether a port is in the allowed ranges of service ports."""
         return any(first <= port <= last for first, last in self.service_ports)
 
@@ -207,7 +207,7 @@ class LabelProblem(NamedTuple):
     port_index: int | None = None
 
     @property
-    def ends_service(self) -> bool:
+    def blocks_port(self) -> bool:
         """Whether this problem keeps the port from being served."""
         return self.fault in (LabelFault.BAD_VALUE, LabelFault.MAY_RESTRICT, LabelFault.UDP)
 
@@ -216,7 +216,7 @@ class LabelProblem(NamedTuple):
         return "UDP is not supported" if self.fault is LabelFault.UDP else f"{sanitize_label(self.label)} {self.reason}"
 
     def __str__(self) -> str:
-        return f"port {self.port_index} is not served: {self.sentence}" if self.ends_service else self.sentence
+        return f"port {self.port_index} is not served: {self.sentence}" if self.blocks_port else self.sentence
 
 
 class Exposure(NamedTuple):
@@ -358,7 +358,7 @@ def compute_exposure(app: App) -> Exposure:
             fields["publishes_port"] = _publishes_port(app, index, labels)
             route = _build_route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
             port_problems += _find_ineffective_labels(route, labels)
-            if any(problem.ends_service for problem in port_problems):
+            if any(problem.blocks_port for problem in port_problems):
                 refused.append(route)
             else:
                 routes.append(route)
@@ -367,7 +367,7 @@ def compute_exposure(app: App) -> Exposure:
             last_label = [*labels.values()][-1]
             port_problems.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
 
-        problems += sorted(port_problems, key=lambda problem: problem.ends_service)
+        problems += sorted(port_problems, key=lambda problem: problem.blocks_port)
     return Exposure(tuple(routes), tuple(refused), tuple(problems))
 
 
@@ -542,7 +542,7 @@ def find_new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tupl
             route.index for route in new_exposure.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])
         }
         for problem in new_exposure.label_problems:
-            if problem.ends_service and problem.port_index in served_before and problem.port_index in refused_now:
+            if problem.blocks_port and problem.port_index in served_before and problem.port_index in refused_now:
                 yield new.id, problem.sentence
 
 

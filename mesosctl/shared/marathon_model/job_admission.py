@@ -96,12 +96,12 @@ def admit_schedule(raw: object) -> JobSchedule:
 def translate_app_violations(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
     """Return the violations of a job's equivalent app, with each path translated to the job's own field."""
     return [
-        _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=job_field(job, violation.path))
+        _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=translate_app_path(job, violation.path))
         for violation in violations
     ]
 
 
-def job_field(job: JobSpec, app_field: str) -> str:
+def translate_app_path(job: JobSpec, app_field: str) -> str:
     """Return the path in the job that corresponds to the path `app_field` in its equivalent app."""
     prefix = next((prefix for prefix in _JOB_PATHS if app_field.startswith(prefix)), "")
     job_prefix = _JOB_PATHS.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
-from mesosctl.shared.marathon_model.deployment_groups import find_new_rivalries, list_deployment_groups
+from mesosctl.shared.marathon_model.deployment_groups import find_new_claim_conflicts, list_deployment_groups
 from mesosctl.shared.marathon_model.errors import Violation
 from mesosctl.shared.marathon_model.group import Group, collect_apps, collect_run_specs, find_touched_specs
 from mesosctl.shared.marathon_model.ingress import find_new_conflicts, find_new_outages
@@ -38,7 +38,7 @@ def find_ingress_conflicts(
     taken = dict.fromkeys(find_new_conflicts(changed, collect_apps(new).values(), is_own))
     outages = dict.fromkeys(find_new_outages(changed) if has_ingress else ())
     if has_ingress and any(list_deployment_groups(app) for _, app in changed):
-        taken |= dict.fromkeys(find_new_rivalries(collect_apps(old).values(), collect_apps(new).values()))
+        taken |= dict.fromkeys(find_new_claim_conflicts(collect_apps(old).values(), collect_apps(new).values()))
 
     return [
         Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)

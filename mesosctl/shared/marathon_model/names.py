@@ -159,10 +159,10 @@ def make_dns_label(text: str) -> str:
 
     The label is truncated if it is too long. It is empty if the text has no usable characters.
     """
-    return _dashify(text)[:_LONGEST_LABEL].rstrip("-")
+    return _convert_to_dashes(text)[:_LONGEST_LABEL].rstrip("-")
 
 
-def _dashify(text: str) -> str:
+def _convert_to_dashes(text: str) -> str:
     """Return the text in lower case, with dashes for dots and underscores, and without other special characters."""
     return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")
 
@@ -194,15 +194,15 @@ def app_names(id: str) -> tuple[str, ...]:
     the shortened name unique. The name still ends with the top group, so that it cannot collide with the names of apps
     in another top group.
     """
-    dashed = _dashify(_reverse_id(id))
+    dashed = _convert_to_dashes(_reverse_id(id))
     if is_shortened(id):
-        top_group = _dashify(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
+        top_group = _convert_to_dashes(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
         suffix = f"-{_hash_text(id, 10)}-{top_group}".rstrip("-")
         dashed = dashed[: _LONGEST_LABEL - len(suffix)].rstrip("-") + suffix
     return tuple(filter(_is_name, dict.fromkeys((dashed, _reverse_id(id)))))
 
 
-def keeps_cut_name(spec: RunSpec) -> bool:
+def keeps_truncated_name(spec: RunSpec) -> bool:
     """Return whether an app or a pod with a long id also keeps the truncated name that it got before mesosctl 0.4.
 
     Releases before 0.4 simply truncated a long name, and added no hash. A definition that was first stored by a later
@@ -214,7 +214,7 @@ def keeps_cut_name(spec: RunSpec) -> bool:
 
 def names_of(spec: RunSpec) -> tuple[str, ...]:
     """Return the DNS names that an app or a pod asks for, without the domain."""
-    truncated_names = (make_dns_label(_reverse_id(spec.id)),) if keeps_cut_name(spec) else ()
+    truncated_names = (make_dns_label(_reverse_id(spec.id)),) if keeps_truncated_name(spec) else ()
     return (*truncated_names, *app_names(spec.id))
 
 

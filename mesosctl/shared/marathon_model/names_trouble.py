@@ -72,6 +72,6 @@ def parse_findings(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
     return (NamesFinding(str(code), status["trouble"]),) if status["trouble"] else ()
 
 
-def may_lack_marathon(code: str) -> bool:
+def may_be_waiting_for_marathon(code: str) -> bool:
     """Return whether a problem with this code may go away by itself once Marathon answers."""
     return code in (NamesTrouble.MARATHON, NamesTrouble.UNSPECIFIED)

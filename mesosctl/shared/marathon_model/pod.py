@@ -289,7 +289,7 @@ class Pod(msgspec.Struct, frozen=True):
         return ()
 
     @property
-    def checked(self) -> bool:
+    def has_health_checks(self) -> bool:
         """Whether any of the containers has a health check."""
         return any(container.healthCheck for container in self.containers)
 

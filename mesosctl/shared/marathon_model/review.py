@@ -30,13 +30,13 @@ from mesosctl.shared.marathon_model.errors import ModelError
 from mesosctl.shared.marathon_model.field_table import Kind
 from mesosctl.shared.marathon_model.group import Group, RunSpec, find_spec, find_touched_specs, make_absolute
 from mesosctl.shared.marathon_model.job import JobSpec, make_job_app
-from mesosctl.shared.marathon_model.job_admission import job_field
+from mesosctl.shared.marathon_model.job_admission import translate_app_path
 from mesosctl.shared.marathon_model.mistakes.data import DataBehindVips, check_host_paths
 from mesosctl.shared.marathon_model.mistakes.fields import check_lost_fields
 from mesosctl.shared.marathon_model.mistakes.labels import (
     check_deployment_group,
-    check_hidden_paths,
     check_ingress_labels,
+    check_shadowed_paths,
     check_vip_labels,
 )
 from mesosctl.shared.marathon_model.mistakes.notice import RISKS, Notice
@@ -61,7 +61,7 @@ class ChangeReview:
     def __init__(
         self, services: ClusterServices, with_volumes: Callable[[RunSpec], int] = lambda spec: spec.instances
     ) -> None:
-        self._with_volumes = with_volumes
+        self._count_instances_with_volumes = with_volumes
         self._services = services
         self.refusals: list[Finding] = []
         self.warnings: list[Finding] = []
@@ -111,7 +111,7 @@ class ChangeReview:
             self._record_notices(id, check_lost_fields(kind, raw, None), is_introduced=True)
 
         changed = find_touched_specs(old, new)
-        volume_check = DataBehindVips(old, self._with_volumes)
+        volume_check = DataBehindVips(old, self._count_instances_with_volumes)
         changes_anything = any(classify_change(*pair) != "none" for pair in changed.values())
 
         for id in sorted({*self._definitions, *changed, *restarted}):
@@ -161,7 +161,7 @@ class ChangeReview:
             for notice in chain(
                 check_references(app, Group()), islice(self._check_apache_mesos_support(app), MAX_FINDINGS)
             ):
-                yield notice._replace(field=job_field(after, notice.field))
+                yield notice._replace(field=translate_app_path(after, notice.field))
 
         consequences = Consequences(after.id, "job", _job_action(before, after))
         self._record_compared_notices(after.id, notices(before), notices(after), consequences)
@@ -183,7 +183,7 @@ class ChangeReview:
             checks = (
                 check_ingress_labels(spec, self._services.ingress),
                 check_deployment_group(spec, root) if self._services.ingress else (),
-                check_hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
+                check_shadowed_paths(spec, root, self._services.ingress) if self._services.ingress else (),
                 check_vip_labels(spec, has_names=self._services.has_names),
                 self._check_apache_mesos_support(spec),
                 check_references(spec, root),

@@ -25,7 +25,7 @@ def has_explicit_strategy(spec: RunSpec) -> bool:
     return spec.upgradeStrategy != UpgradeStrategy() or bool(spec.versionInfo and spec.versionInfo.statesStrategy)
 
 
-def with_strategy_noted(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
+def mark_explicit_strategy(spec: _Spec, raw: object, old: RunSpec | None) -> _Spec:
     """Return `spec`, marked with `statesStrategy` if its JSON (`raw`) explicitly asks for the default strategy.
 
     `old` is the stored definition that `spec` would replace, or None if the app or pod is new.

@@ -129,12 +129,14 @@ def _list_choices(steps: Sequence[str]) -> list[str]:
     # any enclosing group.
     names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
     return list(
-        dict.fromkeys(word for definition_type in _get_form_types() for word in _find_literals(definition_type, names))
+        dict.fromkeys(
+            word for definition_type in _get_definition_types() for word in _find_literals(definition_type, names)
+        )
     )
 
 
 @cache
-def _get_form_types() -> tuple[types.Type, ...]:
+def _get_definition_types() -> tuple[types.Type, ...]:
     return types.multi_type_info((AppForm, Pod, JobSpec, JobSchedule))
 
 

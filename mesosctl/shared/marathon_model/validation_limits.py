@@ -256,7 +256,7 @@ def _measure_combined_sizes(item: Limited) -> Iterator[_Measurement]:
 
 
 def _measure_volume_names(spec: RunSpec) -> Iterator[_Measurement]:
-    """Yield the length of each persistent volume's directory name, whether or not it is over the limit.
+    """Yield the length of the id plus each persistent volume's name, whether or not it is over the limit.
 
     The length is the size in bytes of the app's or pod's id plus the volume's name.
     """

@@ -15,7 +15,7 @@ import msgspec
 
 from mesosctl.shared.marathon_model.app import App, AppVersionInfo
 from mesosctl.shared.marathon_model.group import Group, RunSpec
-from mesosctl.shared.marathon_model.names import is_shortened, keeps_cut_name
+from mesosctl.shared.marathon_model.names import is_shortened, keeps_truncated_name
 from mesosctl.shared.marathon_model.pod import Pod
 
 _replace = msgspec.structs.replace
@@ -128,7 +128,7 @@ def _stamp_spec(
 
     # An id that is too long for a DNS name is shortened, and gets a hash. Before mesosctl 0.4 such an id was only
     # truncated. An app from that time keeps the truncated name as well, which is recorded by leaving this flag false.
-    has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
+    has_hashed_name = is_shortened(spec.id) and not keeps_truncated_name(before or spec)
     # The flag `neverRoot` keeps an app's tasks from running as root. It may change only together with the
     # configuration, so otherwise it is copied from the stored definition.
     deciding_spec = before if before is not None and same_config(before, spec) else spec

@@ -63,7 +63,7 @@ def agent_hostname(cluster: DeclaredCluster, host: Host) -> str:
         return hostname_flag
     if not cluster.hosts_file:
         return host.entry if is_in_dns(host) else host.address
-    return host.address if is_named_after_foreign_address(host) else host.name
+    return host.address if is_named_after_ssh_only_address(host) else host.name
 
 
 def is_in_dns(host: Host) -> bool:
@@ -71,7 +71,7 @@ def is_in_dns(host: Host) -> bool:
     return host.place is not None and host.place.kind is AddressKind.RESOLVED
 
 
-def is_named_after_foreign_address(host: Host) -> bool:
+def is_named_after_ssh_only_address(host: Host) -> bool:
     """Return whether a host's name in the inventory is an address that works only for SSH.
 
     Examples are a public address and a loopback address. The machine that runs mesosctl reaches the host at that

@@ -25,7 +25,7 @@ NO_SERVICE = "-"
 """In the list of saved files, this marks a file that belongs to no particular service."""
 
 
-def kept_copy(path: str) -> str:
+def saved_copy_path(path: str) -> str:
     """Return the path on the host at which the saved copy of a file is kept."""
     return f"{BACKUP_DIR}/files/{path.replace('/', '%')}"
 

@@ -122,7 +122,7 @@ def covers(cluster: Cluster, target: str) -> bool:
     return target in list_exact_hosts(cluster) or _is_in_a_domain(cluster, target) or _is_in_a_network(cluster, target)
 
 
-def is_built_in(cluster: Cluster, target: str) -> bool:
+def always_bypasses_proxy(cluster: Cluster, target: str) -> bool:
     """Return whether shells and tasks always reach a host name or address directly, whatever the inventory says."""
     if target in METADATA:
         return True

@@ -37,13 +37,13 @@ DROP_IN = "/etc/systemd/system/docker.service.d/mesosctl-shutdown.conf"
 SHUTDOWN_SCRIPT = "/etc/docker/mesosctl-shutdown.sh"
 
 
-class DropIn(NamedTuple):
+class DropInValues(NamedTuple):
     """The values for the template of the systemd drop-in."""
 
     script: str
 
 
-class Shutdown(NamedTuple):
+class ShutdownScriptValues(NamedTuple):
     """The values for the template of the script that runs when the host shuts down."""
 
     record: str
@@ -111,11 +111,11 @@ def _build_shutdown_resources(facts: Facts) -> list[Resource]:
         return []
 
     engine = facts.docker_engine
-    values = Shutdown(record=MARKER_FILE, config=engine.config, docker=engine.client or "docker")
+    values = ShutdownScriptValues(record=MARKER_FILE, config=engine.config, docker=engine.client or "docker")
     return [
         _build_daemon_reload_for_reset(engine),
         File(path=SHUTDOWN_SCRIPT, content=render(SHUTDOWN_SCRIPT, values), reread_by=(engine.service,)),
-        File(path=DROP_IN, content=render(DROP_IN, DropIn(SHUTDOWN_SCRIPT))),
+        File(path=DROP_IN, content=render(DROP_IN, DropInValues(SHUTDOWN_SCRIPT))),
         _build_daemon_reload(engine),
     ]
 

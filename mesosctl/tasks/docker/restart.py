@@ -36,7 +36,7 @@ TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one age
 TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
 
-def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
+def resources(facts: Facts, *, tasks_fail_on_restart: bool = False) -> list[Resource]:
     """Return the resources that restart Docker if a restart is pending, with the steps before and after the restart.
 
     `tasks_fail_on_restart` says that the agent's Docker tasks do not survive the restart, and have to be replaced.
@@ -45,7 +45,7 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     client = engine.client or "docker"
     agent = facts.mesos.agent  # None on a new host, which has no tasks
     # This stays empty unless the agent's tasks have to be replaced.
-    agent_work_dir = agent.flags.get("work_dir", "") if agent and fails_tasks else ""
+    agent_work_dir = agent.flags.get("work_dir", "") if agent and tasks_fail_on_restart else ""
     service = Service(
         name=engine.service,
         manager=facts.init,
@@ -110,7 +110,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
         name = f"{engine.config} is not valid ({syntax_error}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{preamble}! due", apply="echo 'repair that file first'; false")]
 
-    reason = find_live_restore_obstacle(engine)
+    reason = explain_unavailable_live_restore(engine)
     if not reason:
         # There is nothing to do if no restart is due. Nor is there if live-restore is on and this run has recorded the
         # running containers. A dry run never records them, so it tests only live-restore.
@@ -129,7 +129,7 @@ def _prepare_restart(engine: DockerFacts, preamble: str, *, kept: str) -> list[R
     return [AroundRestart(name=name, check=f'{preamble}[ "$w" = 1 ] || ! due', apply=":")]
 
 
-def find_live_restore_obstacle(engine: DockerFacts) -> str:
+def explain_unavailable_live_restore(engine: DockerFacts) -> str:
     """Return why live-restore cannot be turned on without changing the operator's settings, or "" if it can."""
     if engine.live_restore:
         return ""

@@ -19,7 +19,7 @@ from mesosctl.model import Cluster, Role, SharedLogin
 from mesosctl.tasks.mesos import logins
 
 
-def keep_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
+def keep_shared_login_while_needed(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[str]) -> Cluster:
     """Return the cluster with `shared_login` set to say who still needs the shared credential.
 
     `updated` has the names of the hosts that the current command will update. The command restarts masters before
@@ -50,7 +50,7 @@ def refuse_shared_login(cluster: Cluster) -> Cluster:
     return replace(cluster, shared_login=SharedLogin(accepted=False))
 
 
-def knows_logins(facts: Facts) -> bool:
+def accepts_per_agent_credentials(facts: Facts) -> bool:
     """Return whether the host's master accepts a credential for each agent, which requires its flag `--logins`."""
     return bool(facts.mesos.master and "logins" in facts.mesos.master.flags)
 
@@ -64,7 +64,8 @@ def _find_waiting_agents(cluster: Cluster, facts: Mapping[str, Facts], updated: 
     states = {host.name: facts[host.name].mesos.logins for host in cluster.with_role(Role.AGENT) if host.name in facts}
 
     old_master_remains = any(
-        master and master.mesos.logins.accepts_shared and not knows_logins(master) for master in skipped_masters
+        master and master.mesos.logins.accepts_shared and not accepts_per_agent_credentials(master)
+        for master in skipped_masters
     )
     if old_master_remains:
         return frozenset(name for name, state in states.items() if not state.uses_own)

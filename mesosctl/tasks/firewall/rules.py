@@ -37,7 +37,7 @@ def is_public(cluster: Cluster, host: Host, port: Port) -> bool:
     the cluster's own hosts may reach such a service.
     """
     services = (component for component in components.list_components(host) if component.service == port.program)
-    return port.for_users and not any(component.open_to_all(cluster, host) for component in services)
+    return port.for_users and not any(component.describe_open_access(cluster, host) for component in services)
 
 
 @once_per_cluster

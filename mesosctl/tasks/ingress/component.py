@@ -124,7 +124,7 @@ def parse_status(answer: PrintedValues) -> IngressState:
     try:
         report = json.loads(answer.first("ingress"))
     except ValueError:
-        return IngressState(serving=False, trouble=_read_closed_reason(answer))
+        return IngressState(serving=False, trouble=_read_reason_for_no_response(answer))
     return IngressState(
         serving=True,
         apps=report["apps"],
@@ -136,7 +136,7 @@ def parse_status(answer: PrintedValues) -> IngressState:
     )
 
 
-def _read_closed_reason(answer: PrintedValues) -> str:
+def _read_reason_for_no_response(answer: PrintedValues) -> str:
     """Return the controller's explanation of why HAProxy does not respond, or "" if there is none."""
     try:
         return str(json.loads(answer.first("ingress_closed"))["trouble"])
@@ -222,13 +222,13 @@ COMPONENT = Component(
     title="Ingress",
     stage="ingress",
     group="mesos_ingress",
-    removed_by=("ingress_service",),
+    removal_modules=("ingress_service",),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=build_url,
-    rollback_loss=_describe_rollback_loss,
+    describe_rollback_loss=_describe_rollback_loss,
     leftovers=_list_leftovers,
     probe=Probe(
         title="Ingress",

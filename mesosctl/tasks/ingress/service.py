@@ -45,7 +45,7 @@ SETTINGS_FILE = f"{FOLDER}/settings.json"
 IDENTITY_FILE = f"{FOLDER}/identity.json"
 POLICY_FILE = f"{FOLDER}/policy.json"
 STATUS_FILE = f"{RUN_DIR}/status.json"
-PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
+PROBE_COMMAND = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
 """A sh command that makes the controller send a test request for each app's host name, and print the results as
 JSON.
 """

@@ -127,7 +127,7 @@ def build_status_script(cluster: Cluster, host: Host) -> str:
     """
     metric_patterns = " ".join(f"-e {name}" for name in (*_APP_COUNT_METRICS, *_TASK_COUNT_METRICS))
     return f"""\
-_standing=$({service.build_role_query(cluster, host)})
+_standing=$({service.build_leadership_query(cluster, host)})
 tell marathon "$_standing"
 if [ "$_standing" = leader ]; then
 	{service.build_metrics_query(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
@@ -203,7 +203,7 @@ def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHe
     )
 
 
-def _document_workloads(state: MarathonState | MarathonHealth) -> dict[str, object]:
+def _build_workload_fields(state: MarathonState | MarathonHealth) -> dict[str, object]:
     """Return the fields about apps and jobs in the JSON document of `status`."""
     return {
         "troubled": diagnoses.format_for_json(state.troubled),
@@ -233,7 +233,7 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
         leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
         # The home folder also has links to mesosctl's own Marathon. They point to `MARATHON` in a cluster with
         # mesosctl's own Mesos, and to `MARATHON_ALONE` in a cluster with Apache Mesos.
-        leftovers += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
+        leftovers += [package.build_link_removal(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
     return leftovers
 
 
@@ -252,13 +252,13 @@ COMPONENT = Component(
     title="Marathon",
     stage="marathons",
     group="marathon",
-    removed_by=("marathon",),
+    removal_modules=("marathon",),
     folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
     entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,
     address=service.build_url,
-    open_to_all=_describe_open_access,
+    describe_open_access=_describe_open_access,
     leftovers=_list_leftovers,
     probe=Probe(
         title="Marathon",
@@ -268,7 +268,7 @@ COMPONENT = Component(
         read=parse_status,
         judge=judge_marathons,
         problems=lambda state: state.set_aside,
-        document=lambda state: set_aside.make_document(state) | _document_workloads(state),
-        summary_document=lambda health: asdict(health) | _document_workloads(health),
+        document=lambda state: set_aside.make_document(state) | _build_workload_fields(state),
+        summary_document=lambda health: asdict(health) | _build_workload_fields(health),
     ),
 )

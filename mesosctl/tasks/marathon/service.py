@@ -31,7 +31,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return []
 
-    leadership_query = build_role_query(cluster, host)
+    leadership_query = build_leadership_query(cluster, host)
     service = Service(
         name=NAME,
         manager=facts.init,
@@ -48,7 +48,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [service, remove_outdated_releases()]
 
 
-def build_role_query(cluster: Cluster, host: Host) -> str:
+def build_leadership_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints whether the host's Marathon is the `leader` or a `follower`.
 
     The command prints nothing if that Marathon knows no leader. Leader and followers give the same response to

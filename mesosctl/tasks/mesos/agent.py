@@ -84,7 +84,7 @@ def _build_task_stopper(facts: Facts) -> list[Resource]:
     uninstalls a host by running the `revert` of each resource. This command exists only for `reset`, so its `apply`
     never runs.
     """
-    functions = service.task_functions(facts)
+    functions = service.build_task_functions(facts)
     return [
         Command(
             name=f"tasks of {service.AGENT}",
@@ -97,7 +97,7 @@ def _build_task_stopper(facts: Facts) -> list[Resource]:
 
 def _find_folders_in_use(facts: Facts) -> Folders:
     """Return the work_dir in the agent's current configuration, which may differ from the inventory's."""
-    return Folders(data=service.work_dir(facts.mesos.agent))
+    return Folders(data=service.list_work_dirs(facts.mesos.agent))
 
 
 def _build_status_script(cluster: Cluster, host: Host) -> str:
@@ -178,14 +178,14 @@ COMPONENT = Component(
     title="Agents",
     stage="agents",  # the stage of `bootstrap` that starts the service
     group="mesos_agent",  # the name of the group and of the role in Ansible
-    removed_by=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer an agent
+    removal_modules=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer an agent
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),  # the files that the agent creates in those folders
     folders_in_use=_find_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.AGENT),
     address=service.agent_address,
-    open_to_all=_describe_open_access,
+    describe_open_access=_describe_open_access,
     before_reset=_build_task_stopper,
     # How `status` examines an agent. In its JSON output, the field `key` has the value that `document` returns.
     probe=Probe(

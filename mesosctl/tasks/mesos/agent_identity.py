@@ -53,7 +53,7 @@ class FlagDifference(NamedTuple):
     @property
     def is_grown_disk(self) -> bool:
         """Whether this is a disk whose size has increased."""
-        is_disk = self.kind == "resource" and (self.name == "disk" or bool(offered.disk_path(self.name)))
+        is_disk = self.kind == "resource" and (self.name == "disk" or bool(offered.parse_disk_path(self.name)))
         return is_disk and _is_at_most(self.old, self.new)
 
 
@@ -132,7 +132,7 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
     if accepts_any_change:
         reason = _find_change_that_breaks_executors(host, current.flags, flags)
         return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
-    return _apply_policy(current, flags)
+    return _decide_by_policy(current, flags)
 
 
 def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
@@ -174,7 +174,7 @@ def _find_change_that_breaks_executors(host: Host, old_flags: Mapping[str, str],
     return ""
 
 
-def _apply_policy(current: ServiceConfiguration, flags: Mapping[str, str]) -> Reconfiguration:
+def _decide_by_policy(current: ServiceConfiguration, flags: Mapping[str, str]) -> Reconfiguration:
     """Decide the fate of a strict agent, according to the `reconfiguration_policy` in its new flags."""
     changes = compare_flags(current.flags, flags)
     old_role = current.flags.get("default_role", "*")
@@ -220,7 +220,7 @@ def list_reserved_disks(facts: Facts) -> list[str]:
     if (agent := facts.mesos.agent) is None:
         return []
 
-    disks = offered.disk_paths(agent.flags.get("resources", ""))
+    disks = offered.list_disk_paths(agent.flags.get("resources", ""))
     paths = facts.mesos.reserved_paths  # extracted from the agent's checkpoint of reservations and volumes
     if agent.runtime == "bundled":
         return [disk for disk in disks if disk in paths]

@@ -62,7 +62,7 @@ def list_extra_libraries(facts: Facts) -> tuple[str, ...]:
     return ("libevent-dev", "libunwind8", *curl)
 
 
-def runs_on(cluster: Cluster, facts: Facts) -> bool:
+def is_used_on(cluster: Cluster, facts: Facts) -> bool:
     """Return whether the Mesos on a host is, or will be, Clusterd.
 
     Clusterd's programs report themselves as Mesos 1.11.0. So a preinstalled Clusterd is recognized by the name of its

@@ -22,7 +22,7 @@ from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.settings.references import holds_secret
+from mesosctl.settings.references import may_contain_secret
 from mesosctl.tasks.common import (
     configuration_directory,
     endpoint,
@@ -98,16 +98,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *directories.resources(cluster, host),
         *clusterd.list_directories(cluster, host),
-        *_renew_agent_if_needed(cluster, host, facts),
+        *_build_agent_renewal(cluster, host, facts),
         *_build_file_resources(cluster, host, facts),
         *logins.resources(cluster, host, facts),
         *task_user.resources(cluster, host),
-        security.executor_key(cluster, host, directory, facts),
+        security.build_executor_key_resource(cluster, host, directory, facts),
         *executor_tls.build_file_resources(cluster, host, directory),
     ]
 
 
-def _renew_agent_if_needed(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+def _build_agent_renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the command that makes an existing agent forget its id, if the agent cannot keep the id with its new
     flags.
     """
@@ -208,7 +208,7 @@ def _to_variables(program_flags: Mapping[str, str]) -> tuple[tuple[str, str], ..
 
 
 def _choose_file_mode(program_flags: Mapping[str, str]) -> str:
-    has_secret = any(holds_secret(name, value) for name, value in program_flags.items())
+    has_secret = any(may_contain_secret(name, value) for name, value in program_flags.items())
     return "0600" if has_secret else "0644"
 
 

@@ -21,10 +21,10 @@ from mesosctl.support.addresses import is_address
 from mesosctl.tasks.mesos.security import CIPHERS
 from mesosctl.templates.filters import sh
 
-FLAG = "executor_environment_variables"
+EXECUTOR_VARIABLES_FLAG = "executor_environment_variables"
 CERTIFICATE = "executor_certificate.pem"
 KEY = "executor_key.pem"
-TRUSTED = "agent_ca.pem"
+AGENT_CA_FILE = "agent_ca.pem"
 """The name of the agent's CA file, which has the cluster's CAs plus the executors' certificate."""
 
 _HAS_CERTIFICATE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
@@ -71,10 +71,10 @@ def build_agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str,
             "LIBPROCESS_SSL_KEY_FILE": f"{directory}/{KEY}",
             "LIBPROCESS_SSL_CIPHERS": CIPHERS,
         }
-        flags[FLAG] = json.dumps({**variables, **declared_variables})
+        flags[EXECUTOR_VARIABLES_FLAG] = json.dumps({**variables, **declared_variables})
 
     if cluster.mesos.tls and cluster.mesos.tls.ca:
-        flags |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/{TRUSTED}", "LIBPROCESS_SSL_VERIFY_IPADD": "true"}
+        flags |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/{AGENT_CA_FILE}", "LIBPROCESS_SSL_VERIFY_IPADD": "true"}
     return flags
 
 
@@ -84,7 +84,7 @@ def _parse_declared_variables(flags: Mapping[str, str]) -> dict[str, str] | None
     Returns None if the flag is not a JSON object, as when it refers to a file. mesosctl then leaves the flag as it is.
     """
     try:
-        variables = json.loads(flags.get(FLAG, "{}"))
+        variables = json.loads(flags.get(EXECUTOR_VARIABLES_FLAG, "{}"))
     except ValueError:
         return None
     return variables if isinstance(variables, dict) else None
@@ -96,14 +96,14 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
     On a host that does not need them, return the resources that remove these files.
     """
     if not (_is_needed(cluster) and host.has(Role.AGENT)):
-        return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
+        return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, AGENT_CA_FILE)]
 
     kind, check_option = ("IP", "-checkip") if is_address(host.address) else ("DNS", "-checkhost")
-    manifest_lines = [sh(f"created {directory}/{name}") for name in (CERTIFICATE, KEY, TRUSTED)]
+    manifest_lines = [sh(f"created {directory}/{name}") for name in (CERTIFICATE, KEY, AGENT_CA_FILE)]
     placeholders = {
         "certificate": CERTIFICATE,
         "key": KEY,
-        "trusted": TRUSTED,
+        "trusted": AGENT_CA_FILE,
         "notes": manifest_lines,
         "name": sh(f"{kind}:{host.address}"),
         "question": f"{check_option} {sh(host.address)}",
@@ -120,7 +120,9 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
 
     # Two more shell functions are defined on the host. `forget` removes a line from the manifest, and `ascend` deletes
     # the empty folders that mesosctl created above a file.
-    remove_files = "; ".join((f"rm -f {CERTIFICATE} {KEY} {TRUSTED}", *(f"forget - {line}" for line in manifest_lines)))
+    remove_files = "; ".join(
+        (f"rm -f {CERTIFICATE} {KEY} {AGENT_CA_FILE}", *(f"forget - {line}" for line in manifest_lines))
+    )
     return [
         FileCommand(
             name=f"certificate {directory}/{CERTIFICATE}",

@@ -33,7 +33,7 @@ def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     because they would refuse that agent otherwise.
     """
     masters_accept_any_agent = cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE)
-    is_needed_for_agents = not masters_accept_any_agent and _has_domains(cluster)
+    is_needed_for_agents = not masters_accept_any_agent and _has_agent_with_domain(cluster)
     region = _find_common_region(cluster, Role.MASTER)
     if not (region or is_needed_for_agents):
         return {}
@@ -41,7 +41,7 @@ def build_master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 @once_per_cluster
-def _has_domains(cluster: Cluster) -> bool:
+def _has_agent_with_domain(cluster: Cluster) -> bool:
     """Return whether any agent has a zone or a region."""
     return any(host.zone or host.region for host in cluster.with_role(Role.AGENT))
 

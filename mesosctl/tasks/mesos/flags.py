@@ -114,10 +114,10 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
 
     security_flags = _agent_security_flags(cluster, host)
     inventory_flags = dict(agent.flags)
-    if executor_tls.FLAG in security_flags:
+    if executor_tls.EXECUTOR_VARIABLES_FLAG in security_flags:
         # mesosctl has merged the inventory's `executor_environment_variables` with its own TLS variables. The
         # inventory's value must not override the merged value.
-        inventory_flags.pop(executor_tls.FLAG, None)
+        inventory_flags.pop(executor_tls.EXECUTOR_VARIABLES_FLAG, None)
     return {**flags, **security_flags, **inventory_flags}
 
 

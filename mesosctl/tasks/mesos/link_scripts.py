@@ -9,7 +9,7 @@ The fragments call two shell functions that are already defined on the host. `pa
 above a path, and `ascend` removes those directories again once they are empty.
 """
 
-WANTED = """\
+DEFINE_WANTED = """\
 wanted() {{
 	cd {source}/ 2>/dev/null || return 0
 	ls -d {items} 2>/dev/null{others}
@@ -32,7 +32,7 @@ It makes `wanted` also print the libraries that `LINK_MISSING_LIBRARIES` has lin
 as unwanted, and would be removed.
 """
 
-PLACED = """\
+DEFINE_PLACED = """\
 placed() {{
 	cd {prefix}/ 2>/dev/null || return 0
 	find {folders} -maxdepth 1 -lname '{source}/*' 2>/dev/null
@@ -40,12 +40,12 @@ placed() {{
 """
 """Defines `placed`, which prints the existing links from the prefix into the release, one relative path a line."""
 
-REMOVE = """\
+REMOVE_LINKS = """\
 placed | while read -r item; do rm {prefix}/"$item" && ascend - {prefix}/"$item"; done
 """
 """Deletes all links that `placed` prints."""
 
-REFRESH = """\
+REFRESH_LINKER_CACHE = """\
 [ $? = 0 ] && ldconfig
 """
 """Updates the linker's cache if the previous command succeeded.
@@ -53,7 +53,7 @@ REFRESH = """\
 The linker finds libmesos.so only through that cache.
 """
 
-MISSING = """\
+DEFINE_LACKING = """\
 lacking() {{
 	ldd {prefix}/lib/libmesos.so {prefix}/sbin/mesos-agent {prefix}/sbin/mesos-master \\
 		{prefix}/libexec/mesos/mesos-* 2>/dev/null |
@@ -63,7 +63,7 @@ lacking() {{
 """
 """Defines `lacking`, which prints the libraries and symbol versions that Mesos' programs need and cannot find."""
 
-SUPPLY = """\
+LINK_MISSING_LIBRARIES = """\
 supply() {{
 	for name in $(lacking); do
 		[ -e {source}/lib/"$name" ] && parents {prefix}/lib/"$name" &&
@@ -79,7 +79,7 @@ The loop is needed because each library may need another. A library that the sys
 the link would replace the system's copy for all programs on the host.
 """
 
-PLACE = """\
+CREATE_LINKS = """\
 wanted | while read -r item; do
 	path={prefix}/$item
 	if [ -e "$path" ] || [ -L "$path" ]; then

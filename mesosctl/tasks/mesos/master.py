@@ -250,16 +250,16 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
         # For a host without roles, `configuration.resources` returns the removal of all files.
         leftovers += configuration.resources(cluster_with_prefix, replace(host, roles=frozenset()), facts)
         leftovers += [
-            package.all_links(package.MESOS, prefix),
-            sbin.all_links(prefix),
+            package.build_link_removal(package.MESOS, prefix),
+            sbin.build_link_removal(prefix),
             *start_scripts.revert_scripts(prefix),
         ]
     return leftovers
 
 
-def _folders_in_use(facts: Facts) -> Folders:
+def _find_folders_in_use(facts: Facts) -> Folders:
     """Return the work_dir in the master's current configuration, which may differ from the inventory's."""
-    return Folders(data=service.work_dir(facts.mesos.master))
+    return Folders(data=service.list_work_dirs(facts.mesos.master))
 
 
 def _describe_open_access(cluster: Cluster, host: Host) -> str:
@@ -281,17 +281,17 @@ COMPONENT = Component(
     title="Masters",
     stage="masters",  # the stage of `bootstrap` that starts the service
     group="mesos_master",  # the name of the group and of the role in Ansible
-    removed_by=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer a master
+    removal_modules=("mesos", "mesos_service"),  # the modules that uninstall it from a host that is no longer a master
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=MASTER_ENTRIES, logs=LOG_ENTRIES),  # the files that the master creates in those folders
-    folders_in_use=_folders_in_use,
+    folders_in_use=_find_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),
     address=service.master_address,
     leftovers=_list_leftovers,
     # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.
-    after_reset=lambda: [releases.all_releases()],
-    open_to_all=_describe_open_access,
+    after_reset=lambda: [releases.build_removal_of_all_releases()],
+    describe_open_access=_describe_open_access,
     probe=Probe(
         title="Mesos",
         key="master",

@@ -48,7 +48,7 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     resources = dict(agent.resources)
     lists_work_dir_disk = any(name.partition("(")[0] == "disk" for name in resources)  # `disk` or `disk(ROLE)`
     if not lists_work_dir_disk:
-        offered_megabytes = _offered_part(get_measured_size(agent.work_dir))
+        offered_megabytes = _compute_offered_megabytes(get_measured_size(agent.work_dir))
         resources["disk"] = str(keep_current_size("disk", offered_megabytes))
 
     entries = [_make_resource_json(name, value) for name, value in resources.items()]
@@ -72,18 +72,18 @@ def parse_amounts(text: str) -> dict[str, str]:
         return {name.strip(): "".join(value.split()) for name, _, value in pairs}
 
 
-def disk_paths(text: str) -> list[str]:
+def list_disk_paths(text: str) -> list[str]:
     """Return the paths of the data disks in a value of the flag `resources`."""
-    return list(filter(None, map(disk_path, parse_amounts(text))))
+    return list(filter(None, map(parse_disk_path, parse_amounts(text))))
 
 
-def disk_path(name: str) -> str:
+def parse_disk_path(name: str) -> str:
     """Return `/mnt/db` for a data disk's name such as `disk (mount /mnt/db)`, or "" for any other resource name."""
     match = _DATA_DISK_NAME.fullmatch(name)
     return match[1] if match else ""
 
 
-def _offered_part(total: int) -> int:
+def _compute_offered_megabytes(total: int) -> int:
     """Return how many megabytes Mesos offers of a work_dir whose file system has `total` megabytes."""
     return total - _MEGABYTES_KEPT_FOR_SYSTEM if total >= 2 * _MEGABYTES_KEPT_FOR_SYSTEM else total // 2
 

@@ -35,7 +35,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not facts.package_manager:
         return []
     if not isinstance(cluster.distribution, MesosPackages):
-        return [_remove_repository(facts)]
+        return [_build_repository_removal(facts)]
 
     # The packages, repository and key that the inventory lists, or else Clusterd's for this operating system.
     source = clusterd.resolve_packages(cluster.distribution, facts)
@@ -48,13 +48,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     )
 
     if not source.repository:  # the host's own sources have the packages
-        return [_remove_repository(facts), packages]
+        return [_build_repository_removal(facts), packages]
     if facts.package_manager == "apt":
-        return [*_apt_repository(cluster, source.repository, source.gpg_key or ""), packages]
-    return [*_rpm_repository(cluster, source.repository, source.gpg_key or ""), packages]
+        return [*_build_apt_repository(cluster, source.repository, source.gpg_key or ""), packages]
+    return [*_build_rpm_repository(cluster, source.repository, source.gpg_key or ""), packages]
 
 
-def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+def _build_apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     """Return the resources that add an apt repository. `key_url` is "" if it has no signing key."""
     desired: list[Resource] = []
     if "https://" in url or "https://" in key_url:
@@ -78,7 +78,7 @@ def _apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     return [*desired, File(path=APT_SOURCE_FILE, content=content, notify=("apt-lists",))]
 
 
-def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
+def _build_rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     """Return the resources that add a dnf or yum repository. `key_url` is "" if it has no signing key."""
     repository = File(path=RPM_REPO_FILE, content=render(RPM_REPO_FILE, address=url, gpg_key=key_url))
     if not key_url:
@@ -86,7 +86,7 @@ def _rpm_repository(cluster: Cluster, url: str, key_url: str) -> list[Resource]:
     return [repository, rpm_key.renew_signing_key(cluster, KEY_NAME, address=key_url)]
 
 
-def _remove_repository(facts: Facts) -> Resource:
+def _build_repository_removal(facts: Facts) -> Resource:
     """Return the resource that removes the repository file, if mesosctl has written one."""
     if facts.package_manager == "apt":
         return FileReverted(path=APT_SOURCE_FILE, notify=("apt-lists",))

@@ -72,8 +72,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not runs_mesos(host):
         return []
     return [
-        _linker_configuration(cluster),
-        *_prerequisites(cluster, host, facts),
+        _build_linker_configuration(cluster),
+        *_list_prerequisites(cluster, host, facts),
         *os_packages.resources(cluster, host, facts),
         *_install_releases(cluster, host, facts),
         *link_programs(cluster, host, facts),
@@ -93,13 +93,13 @@ def _has_apache_programs(cluster: Cluster) -> bool:
     return source != "bundled"
 
 
-def _linker_configuration(cluster: Cluster) -> Resource:
+def _build_linker_configuration(cluster: Cluster) -> Resource:
     if isinstance(cluster.distribution, MesosTarball):
         return File(path=LINKER_CONFIG, content=f"{cluster.mesos.prefix}/lib\n")
     return FileReverted(path=LINKER_CONFIG)
 
 
-def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
+def _list_prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
     """Yield the OS packages that the programs need: Python, libraries and openssl."""
     if not facts.package_manager:
         return
@@ -227,17 +227,17 @@ def _link_release_part(
     others = link_scripts.NO_SCRIPTS + link_scripts.LINKED_LIBRARIES.format(prefix=sh(prefix)) if is_apache else ""
     values = {**part._asdict(), "prefix": sh(prefix), "others": others}
 
-    check = link_scripts.WANTED + link_scripts.PLACED + '[ "$(wanted | sort)" = "$(placed | sort)" ]'
+    check = link_scripts.DEFINE_WANTED + link_scripts.DEFINE_PLACED + '[ "$(wanted | sort)" = "$(placed | sort)" ]'
     if must_exist:
         check += ' && [ -n "$(placed)" ]'
 
     # If the two lists differ, all links are removed and created anew. `refresh` then runs ldconfig.
-    remove = link_scripts.PLACED + link_scripts.REMOVE
-    refresh = link_scripts.REFRESH if is_apache else ""
+    remove = link_scripts.DEFINE_PLACED + link_scripts.REMOVE_LINKS
+    refresh = link_scripts.REFRESH_LINKER_CACHE if is_apache else ""
     return FileCommand(
         name=_format_resource_name(part, prefix),
         check=check.format_map(values),
-        apply=(link_scripts.WANTED + remove + link_scripts.PLACE + refresh).format_map(values),
+        apply=(link_scripts.DEFINE_WANTED + remove + link_scripts.CREATE_LINKS + refresh).format_map(values),
         revert=(remove + refresh).format_map(values) if is_unpacked else "",
     )
 
@@ -249,8 +249,8 @@ def _link_missing_libraries(prefix: str) -> Command:
     libraries are still missing afterwards, the resource fails and lists them.
     """
     # The shell function `lacking` prints the libraries that Mesos' programs cannot find.
-    define_lacking = link_scripts.MISSING.format(prefix=sh(prefix))
-    link_libraries = link_scripts.SUPPLY.format(prefix=sh(prefix), source=CURRENT)
+    define_lacking = link_scripts.DEFINE_LACKING.format(prefix=sh(prefix))
+    link_libraries = link_scripts.LINK_MISSING_LIBRARIES.format(prefix=sh(prefix), source=CURRENT)
     return Command(
         name="libraries of Mesos",
         check=f'{define_lacking}[ -z "$(lacking)" ]',
@@ -260,18 +260,20 @@ def _link_missing_libraries(prefix: str) -> Command:
     )
 
 
-def all_links(part: ReleasePart, folder: str) -> Command:
+def build_link_removal(part: ReleasePart, folder: str) -> Command:
     """Return a resource whose `revert` removes all links from `folder` into a release. Its `apply` never runs.
 
     `folder` is a `mesos.prefix` or a `marathon.home`.
     """
     values = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
-    define_placed = link_scripts.PLACED.format(**values)
+    define_placed = link_scripts.DEFINE_PLACED.format(**values)
     return Command(
         name=_format_resource_name(part, folder),
         check=f'{define_placed}[ -n "$(placed)" ]',
         apply="false",
-        revert=define_placed + link_scripts.REMOVE.format(**values) + (link_scripts.REFRESH if part is MESOS else ""),
+        revert=define_placed
+        + link_scripts.REMOVE_LINKS.format(**values)
+        + (link_scripts.REFRESH_LINKER_CACHE if part is MESOS else ""),
     )
 
 

@@ -12,13 +12,13 @@ from __future__ import annotations
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks.common.former_version import kept_copy
+from mesosctl.tasks.common.former_version import saved_copy_path
 from mesosctl.tasks.mesos.package import CURRENT, HOME, MARATHON_RELEASE
 from mesosctl.tasks.mesos.python import runs_mesos
 
 TITLE = "Releases of Mesos"
 
-FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
+FORMER_LINK, FORMER_MARATHON = saved_copy_path(CURRENT), saved_copy_path(MARATHON_RELEASE)
 """Symlinks to the releases from before an upgrade. They exist until the operator finalizes the upgrade."""
 
 # Defines the shell function `outdated`, which prints the releases that can be removed. It recognizes an unpacked
@@ -72,7 +72,7 @@ def remove_outdated_releases() -> Command:
     )
 
 
-def all_releases() -> Command:
+def build_removal_of_all_releases() -> Command:
     """Return a resource whose `revert` deletes all releases. Its `apply` never runs.
 
     The caller must first remove the symlinks that point into the releases.

@@ -14,7 +14,9 @@ from __future__ import annotations
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
-_EACH = "for name in mesos-master mesos-agent; do path={prefix}/sbin/$name program={prefix}/bin/$name\n{body}\ndone"
+_FOR_EACH_PROGRAM = (
+    "for name in mesos-master mesos-agent; do path={prefix}/sbin/$name program={prefix}/bin/$name\n{body}\ndone"
+)
 """A shell loop that runs `{body}` for both programs, with `$path` in `sbin` and `$program` in `bin`."""
 _NEEDS_LINK = '[ ! -e "$path" ] && [ -e "$program" ]'
 _IS_OUR_LINK = '[ -L "$path" ] && recorded "linked $path"'
@@ -33,7 +35,7 @@ def link_programs(prefix: str) -> Command:
     )
 
 
-def all_links(prefix: str) -> Command:
+def build_link_removal(prefix: str) -> Command:
     """Return a command whose `revert` deletes the links that `link_programs` has created.
 
     mesosctl runs `revert` when it uninstalls Mesos. The command exists only for that, so its `apply` never runs.
@@ -48,7 +50,7 @@ def all_links(prefix: str) -> Command:
 
 
 def _loop_over_programs(prefix: str, body: str) -> str:
-    return _EACH.format(prefix=sh(prefix), body=body)
+    return _FOR_EACH_PROGRAM.format(prefix=sh(prefix), body=body)
 
 
 def _format_resource_name(prefix: str) -> str:

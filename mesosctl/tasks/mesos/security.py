@@ -265,7 +265,7 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
     return environment
 
 
-def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:
+def build_executor_key_resource(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:
     """Return the resource that creates an agent's key for signing executor tokens, unless the key exists.
 
     A change of `mesos.prefix` changes the key's path. The existing key is then copied to the new path, because running

@@ -78,20 +78,20 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     removals: list[Resource] = []
     for program in PROGRAMS.values():
         if program not in programs:
-            removals += _remove_service(program, facts)
+            removals += _build_service_removal(program, facts)
 
     if facts.init != "systemd":
-        return [*removals, *(_init_script(cluster, host, facts, program) for program in programs)]
+        return [*removals, *(_build_init_script(cluster, host, facts, program) for program in programs)]
 
     return [
         *removals,
-        _launcher(cluster, programs),
-        *(_unit_file(cluster, host, facts, program) for program in programs),
-        *_shutdown_files(cluster, host),
+        _build_launcher(cluster, programs),
+        *(_build_unit_file(cluster, host, facts, program) for program in programs),
+        *_build_shutdown_files(cluster, host),
     ]
 
 
-def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
+def _build_launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
     """Return the launcher script, which reads a program's environment file and starts the program. The units run it."""
     if not programs:
         return FileReverted(path=LAUNCHER)
@@ -100,12 +100,12 @@ def _launcher(cluster: Cluster, programs: tuple[str, ...]) -> Resource:
     return File(path=LAUNCHER, content=content, mode="0755", notify=programs)
 
 
-def _unit_file(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
+def _build_unit_file(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
     path = _unit_path(program, facts)
     return File(path=path, content=render(path, _make_unit_values(cluster, host, program)), notify=(program,))
 
 
-def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
+def _build_init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> File:
     content = render(
         "/etc/init.d/mesos",
         program=program,
@@ -113,22 +113,22 @@ def _init_script(cluster: Cluster, host: Host, facts: Facts, program: str) -> Fi
         log_dir=cluster.mesos.log_dir,
         control_group=clusterd.get_cgroup_path(cluster, host),
         controllers=clusterd.format_cgroup_controllers(cluster, host),
-        stops_tasks=_stops_tasks(cluster, host),
+        stops_tasks=_stops_tasks_at_shutdown(cluster, host),
         stop_tasks_seconds=STOP_TASKS_SECONDS,
     )
     return File(path=_unit_path(program, facts), content=content, mode="0755", notify=(program,))
 
 
-def _stops_tasks(cluster: Cluster, host: Host) -> bool:
+def _stops_tasks_at_shutdown(cluster: Cluster, host: Host) -> bool:
     return AGENT in list_mesos_programs(host) and cluster.can(Capability.HOST_SHUTDOWN)
 
 
-def _shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
+def _build_shutdown_files(cluster: Cluster, host: Host) -> list[Resource]:
     """Return the unit and the script that make the agent stop its tasks when the host shuts down.
 
     The unit is started together with the agent. On a host that does not need the two files, both are removed.
     """
-    if not _stops_tasks(cluster, host):
+    if not _stops_tasks_at_shutdown(cluster, host):
         return [FileReverted(path=STOP_TASKS), FileReverted(path=TASKS_UNIT)]
 
     script = render(
@@ -162,7 +162,7 @@ def _make_unit_values(cluster: Cluster, host: Host, program: str) -> MesosUnit:
         mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
         control_group=clusterd.get_cgroup_path(cluster, host),
         controllers=clusterd.format_cgroup_controllers(cluster, host),
-        stops_tasks=_stops_tasks(cluster, host),
+        stops_tasks=_stops_tasks_at_shutdown(cluster, host),
     )
 
 
@@ -170,7 +170,7 @@ def _unit_path(program: str, facts: Facts) -> str:
     return f"/etc/systemd/system/{program}.service" if facts.init == "systemd" else f"/etc/init.d/{program}"
 
 
-def _remove_service(program: str, facts: Facts) -> list[Resource]:
+def _build_service_removal(program: str, facts: Facts) -> list[Resource]:
     """Return the resources that remove a program's service from a host without that role. The program's data is
     kept.
     """
@@ -182,19 +182,19 @@ def _remove_service(program: str, facts: Facts) -> list[Resource]:
     # Stopping the agent's service would leave its tasks running, so the tasks are stopped first. `facts.enabled` lists
     # the services that mesosctl has enabled on the host.
     if program == AGENT and AGENT in facts.enabled:
-        functions = task_functions(facts)
+        functions = build_task_functions(facts)
         name = f"tasks of {AGENT} have ended"
         removals.insert(0, Command(name=name, check=f"{functions}! agent_has_work", apply=f"{functions}end_agent"))
     return removals
 
 
-def task_functions(facts: Facts) -> str:
+def build_task_functions(facts: Facts) -> str:
     """Return shell code that defines the functions `agent_has_work` and `end_agent`.
 
     `end_agent` kills the agent and its tasks. Both functions act on the agent that is now configured on the host.
     """
     script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
-    agent_work_dir = "".join(work_dir(facts.mesos.agent))  # "" if no agent is configured
+    agent_work_dir = "".join(list_work_dirs(facts.mesos.agent))  # "" if no agent is configured
     return f"manager={facts.init} work_dir={sh(agent_work_dir)}\n{script}"
 
 
@@ -309,7 +309,7 @@ def log_file(cluster: Cluster, program: str) -> str:
     return f"{cluster.mesos.log_dir}/{program}.INFO"
 
 
-def work_dir(program: ServiceConfiguration | None) -> tuple[str, ...]:
+def list_work_dirs(program: ServiceConfiguration | None) -> tuple[str, ...]:
     """Return the work_dir in a program's current configuration, as a tuple that is empty if there is no such
     setting.
     """

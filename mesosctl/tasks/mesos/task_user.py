@@ -44,10 +44,10 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
         revert_if=f'recorded {manifest_line} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({find_owned_files})" ]',
         revert=f"userdel {sh(name)} && forget - {manifest_line}",
     )
-    return [removal, _remove_group_accounts(data_dirs), Account(name=name, home="/nonexistent")]
+    return [removal, _build_group_account_removal(data_dirs), Account(name=name, home="/nonexistent")]
 
 
-def _remove_group_accounts(data_dirs: str) -> Command:
+def _build_group_account_removal(data_dirs: str) -> Command:
     """Return a resource whose revert deletes each group account that owns no files in `data_dirs`.
 
     It finds the accounts in /etc/passwd, so it also works after `group_users` has been turned off.

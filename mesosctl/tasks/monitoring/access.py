@@ -29,7 +29,7 @@ FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
 """The node exporter's files, which every host has. Prometheus uses the same certificate."""
 _READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
 """The services that reread `FILES` by themselves, and so need no restart when the files change."""
-ALERTS = "mesosctl-alerts"
+ALERTS_USER = "mesosctl-alerts"
 """The user name with which Prometheus logs in to Alertmanager.
 
 Prometheus scrapes its targets as another user, `METRICS`. That user must not have access to Alertmanager, because
@@ -58,12 +58,12 @@ def alerts_password(cluster: Cluster) -> str:
     only secrets at hand, which Alertmanager holds anyway: the webhook URLs and the mail password.
     """
     if cluster.vault and is_protected(cluster):
-        return cluster.vault.derive_passwords(ALERTS)[0]
+        return cluster.vault.derive_passwords(ALERTS_USER)[0]
     receiver_secrets = [secret.reveal() for secret in cluster.settings(Monitoring).secrets]
     return hashlib.sha256(json.dumps([cluster.name, *receiver_secrets]).encode()).hexdigest()[:32]
 
 
-def gossips(cluster: Cluster) -> bool:
+def uses_gossip(cluster: Cluster) -> bool:
     """Return whether the Alertmanagers talk to each other ("gossip"), so that only one of them sends each alert."""
     return is_protected(cluster) and len(cluster.with_role(Role.MONITORING)) > 1
 
@@ -82,7 +82,7 @@ def make_gossip_identity(cluster: Cluster) -> str:
     from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
     assert cluster.vault
-    seed = cluster.vault.derive_passwords(f"{ALERTS} gossip")[0]
+    seed = cluster.vault.derive_passwords(f"{ALERTS_USER} gossip")[0]
     key = Ed25519PrivateKey.from_private_bytes(hashlib.sha256(seed.encode()).digest())
 
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, GOSSIP_NAME)])
@@ -141,7 +141,7 @@ def format_alertmanager_web_config(cluster: Cluster) -> str:
     If monitoring is protected, the `operator` user may log in too.
     """
     operator = {OPERATOR: cluster.vault.passwords[OPERATOR]} if cluster.vault and is_protected(cluster) else {}
-    return _format_web_config(cluster, {ALERTS: alerts_password(cluster), **operator})
+    return _format_web_config(cluster, {ALERTS_USER: alerts_password(cluster), **operator})
 
 
 def _format_web_config(cluster: Cluster, passwords: dict[str, str]) -> str:

@@ -84,13 +84,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *programs.install_software(programs.ALERTMANAGER, settings.alertmanager, SERVICE, cluster, facts),
         Directory(path=FOLDER, mode="0750", group=access.USER),
-        *_private_files(cluster),
+        *_build_private_files(cluster),
         # This command changes nothing. If its `check` fails, `apply` repeats the check, which stops the run with
         # amtool's message.
         Command(name="valid configuration of Alertmanager", check=f"[ ! -x {amtool} ] || {check}", apply=check),
         File(path=START_SCRIPT, content=render(START_SCRIPT, unit), mode="0755", notify=(SERVICE,)),
         programs.unit_file(SERVICE, unit),
-        programs.ready_service(SERVICE, build_request(cluster, "/-/ready"), status=200, facts=facts),
+        programs.build_service(SERVICE, build_request(cluster, "/-/ready"), status=200, facts=facts),
     ]
 
 
@@ -99,7 +99,7 @@ def build_request(cluster: Cluster, path: str, body: str = "") -> str:
 
     With a body, the request is a POST.
     """
-    credential = make_basic_auth_command(f'"{access.ALERTS}:$(<{configuration.ALERTS_PASSWORD})"')
+    credential = make_basic_auth_command(f'"{access.ALERTS_USER}:$(<{configuration.ALERTS_PASSWORD})"')
     port = str(cluster.settings(Monitoring).alerts.port)
     return make_request_command(
         "127.0.0.1", port, path, tls=access.is_protected(cluster), credential=credential, body=body
@@ -142,7 +142,7 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     if access.is_protected(cluster):
         flags.append(f"--web.external-url=https://{endpoint(host.address, port)}")
 
-    if not access.gossips(cluster):
+    if not access.uses_gossip(cluster):
         return (*flags, "--cluster.listen-address=")
 
     # `--cluster.advertise-address` accepts only an IP address. For a host whose address is a DNS name, Alertmanager
@@ -166,7 +166,7 @@ def _build_flags(cluster: Cluster, host: Host) -> tuple[str, ...]:
     )
 
 
-def _private_files(cluster: Cluster) -> list[Resource]:
+def _build_private_files(cluster: Cluster) -> list[Resource]:
     """Return the resources that write the configuration files, and remove the files that are not needed.
 
     Only root and Alertmanager's group may read the files.
@@ -179,7 +179,7 @@ def _private_files(cluster: Cluster) -> list[Resource]:
     if mail and mail.ca:
         contents[MAIL_CA] = mail.ca
 
-    if access.gossips(cluster):
+    if access.uses_gossip(cluster):
         # One file has the key and the self-signed certificate that all Alertmanagers share. It is also their only CA.
         identity = {"cert_file": GOSSIP_IDENTITY, "key_file": GOSSIP_IDENTITY}
         server = {**identity, "client_ca_file": GOSSIP_IDENTITY, "client_auth_type": "RequireAndVerifyClientCert"}

@@ -101,7 +101,7 @@ class MonitoringHealth:
         )
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's Prometheus and Alertmanager, and print the responses.
 
     The commands become part of a larger script. That script defines `tell KEY VALUE`, which prints the line `$n KEY
@@ -128,7 +128,7 @@ def ask(cluster: Cluster, host: Host) -> str:
     )
 
 
-def read(answer: PrintedValues) -> PrometheusState:
+def parse_status(answer: PrintedValues) -> PrometheusState:
     """Parse the output of the commands from `build_status_script`."""
     targets, down, alerts = (_parse_response_data(answer.first(key)) for key in QUERY_PATHS)
     firing = [alert["labels"]["alertname"] for alert in alerts.get("alerts", ()) if alert["state"] == "firing"]
@@ -183,7 +183,7 @@ def _read_count(data: dict[str, Any]) -> int:
     return int(data["result"][0]["value"][1]) if data.get("result") else 0
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> MonitoringHealth | None:
+def judge_monitoring(cluster: Cluster, hosts: Sequence[HostStatus]) -> MonitoringHealth | None:
     """Combine the states of all monitoring hosts.
 
     Return None if the cluster has no monitoring hosts, or if not all of them were queried. The numbers of targets and
@@ -239,7 +239,7 @@ COMPONENT = Component(
     group="monitoring",
     # This would name the modules that Ansible must apply to remove the service from a host that no longer does
     # monitoring. None is needed, because Ansible applies its monitoring role to every host anyway.
-    removed_by=(),
+    removal_modules=(),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
     memory_mb=lambda cluster: 512,
@@ -251,10 +251,10 @@ COMPONENT = Component(
         title="Monitoring",
         key="prometheus",
         summary_key="monitoring",
-        ask=ask,
-        read=read,
-        judge=judge,
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_monitoring,
         problems=find_delivery_problems,
     ),
-    refusals=programs.refusals,
+    refusals=programs.find_refusals,
 )

@@ -18,7 +18,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.support.expiry import NOTICE
+from mesosctl.support.expiry import WARNING_PERIOD
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.common.local_http import make_basic_auth_command, make_request_command
 from mesosctl.tasks.marathon import configuration as marathon
@@ -154,11 +154,11 @@ def _make_alertmanager_job(cluster: Cluster, host: Host) -> Job:
     loopback, so Prometheus can reach only the Alertmanager on its own host.
     """
     port = cluster.settings(Monitoring).alerts.port
-    login = {"username": access.ALERTS, "password": ALERTS_PASSWORD}
+    login = {"username": access.ALERTS_USER, "password": ALERTS_PASSWORD}
     if access.is_protected(cluster):
         return _make_job(ALERTMANAGER, cluster.with_role(Role.MONITORING), f"https://:{port}", ca=CA, **login)
     target = ScrapeTarget(host.name, f"127.0.0.1:{port}")
-    return Job(ALERTMANAGER, (target,), username=access.ALERTS, password=ALERTS_PASSWORD)
+    return Job(ALERTMANAGER, (target,), username=access.ALERTS_USER, password=ALERTS_PASSWORD)
 
 
 def _make_mesos_jobs(cluster: Cluster) -> Iterator[Job]:
@@ -246,7 +246,7 @@ def _make_rule_values(cluster: Cluster) -> Rules:
         marathon=marathon_service.get_framework_name(cluster) if cluster.with_role(Role.MARATHON) else "",
         bundled=int(cluster.can(Capability.PROMETHEUS_METRICS)),
         least_free_bytes=LEAST_FREE_MB * 10**6,
-        notice_days=NOTICE.days,
+        notice_days=WARNING_PERIOD.days,
         sends_alerts=cluster.settings(Monitoring).alerts.has_receivers,
         workload_alerts=WORKLOAD_ALERTS if has_workload_metrics else (),
     )

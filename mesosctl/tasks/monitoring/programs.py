@@ -63,7 +63,7 @@ EXPORTER = Software("prometheus-node-exporter", "/opt/node_exporter", "node_expo
 ALERTMANAGER = Software("prometheus-alertmanager", "/opt/alertmanager", "alertmanager")
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield the problems that prevent monitoring from being installed on a host.
 
     A host needs systemd. It also needs an apt package for each program that has no tarball in the inventory. That
@@ -99,7 +99,7 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
 
     # Alertmanager supports passwords since version 0.22, which Debian 12 and Ubuntu 22 have. If several Alertmanagers
     # talk to each other ("gossip"), they need TLS for that, which came in version 0.24 (Ubuntu 23).
-    is_too_old = is_os_older_than(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
+    is_too_old = is_os_older_than(facts, debian=12, ubuntu=23 if access.uses_gossip(cluster) else 22)
     if sends_alerts and not settings.alertmanager and is_too_old:
         yield Problem(
             "monitoring-package",
@@ -166,7 +166,7 @@ def unit_file(service: str, unit: NamedTuple) -> File:
     return File(path=path, content=render(path, unit), notify=(service,))
 
 
-def ready_service(name: str, request: str, status: int, facts: Facts) -> Service:
+def build_service(name: str, request: str, status: int, facts: Facts) -> Service:
     """Return the resource for a running service.
 
     The service counts as ready once the shell command `request` prints an HTTP response with this `status`.

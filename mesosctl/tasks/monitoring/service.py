@@ -41,9 +41,9 @@ from mesosctl.tasks.monitoring.programs import (
     EXPORTER,
     SERVER,
     TEXTFILES,
+    build_service,
     install_software,
     is_os_older_than,
-    ready_service,
     unit_file,
     unit_path,
 )
@@ -133,10 +133,10 @@ def _install_node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[R
         *install_software(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
         Directory(path=TEXTFILES),
-        _certificate_metrics(cluster, host),
+        _build_certificate_metrics_file(cluster, host),
         *access.exporter_files(cluster, host),
         unit_file(NODE_EXPORTER, unit),
-        ready_service(NODE_EXPORTER, request, status=401 if unit.web else 200, facts=facts),
+        build_service(NODE_EXPORTER, request, status=401 if unit.web else 200, facts=facts),
     ]
 
 
@@ -158,7 +158,7 @@ def _choose_web_flag(tarball: Tarball | None, facts: Facts) -> str:
     return "--web.config" if is_old else "--web.config.file"
 
 
-def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
+def _build_certificate_metrics_file(cluster: Cluster, host: Host) -> Resource:
     """Return the file of metrics that says when the host's certificate and its CA expire.
 
     mesosctl writes this file in the same run in which it installs the certificates. If a host is down during a renewal,
@@ -208,7 +208,7 @@ def _install_prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
     promtool = f"{program.rpartition('/')[0]}/promtool"
     web = f"--web.config.file={configuration.WEB}" if access.is_protected(cluster) else ""
     check = f"{promtool} check config {configuration.CONFIGURATION}"
-    service = ready_service(PROMETHEUS, build_prometheus_request(cluster, "/-/ready"), status=200, facts=facts)
+    service = build_service(PROMETHEUS, build_prometheus_request(cluster, "/-/ready"), status=200, facts=facts)
 
     return [
         *install_software(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),

@@ -18,7 +18,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
-from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, may_lack_marathon, parse_findings
+from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, may_be_waiting_for_marathon, parse_findings
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import plural, printable
 from mesosctl.tasks.common import endpoint, runtime_programs
@@ -80,7 +80,7 @@ class ResolverState:
 
 
 @frozen(kw_only=True)
-class Resolvers:
+class ResolversHealth:
     """The health of the resolvers on all hosts together. A mistake in an app's label does not make them unhealthy."""
 
     missing: tuple[str, ...]
@@ -106,7 +106,7 @@ class Resolvers:
     @property
     def only_lacks_marathon(self) -> bool:
         """Whether all resolvers answer, and their only trouble may be that they cannot reach Marathon."""
-        return not self.missing and may_lack_marathon(self.trouble_code)
+        return not self.missing and may_be_waiting_for_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
         """Return the summary that `mesosctl status` prints.
@@ -126,7 +126,7 @@ class Resolvers:
         )
 
 
-def ask(cluster: Cluster, host: Host) -> str:
+def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the resolver's status report, but only if the resolver answers a DNS query.
 
     The command becomes part of a larger script. That script defines `tell KEY VALUE`, which prints a value for
@@ -135,7 +135,7 @@ def ask(cluster: Cluster, host: Host) -> str:
     return f'! {service.build_dns_check(cluster)} || tell names "$({service.PRINT_STATUS})"\n'
 
 
-def read(answer: PrintedValues) -> ResolverState:
+def parse_status(answer: PrintedValues) -> ResolverState:
     """Parse the output of `build_status_script`'s command. Without a valid report, the resolver counts as down."""
     try:
         report = json.loads(answer.first("names"))
@@ -153,7 +153,7 @@ def read(answer: PrintedValues) -> ResolverState:
     )
 
 
-def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
+def judge_resolvers(cluster: Cluster, hosts: Sequence[HostStatus]) -> ResolversHealth | None:
     """Combine the states of all resolvers. Return None if the cluster has no resolver, or if not all were queried."""
     statuses = select_role_statuses(cluster, Role.NAMES, hosts)
     if not statuses:
@@ -166,9 +166,9 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     # Only one host's trouble is shown. While Marathon is down, all hosts report that they cannot reach Marathon, so any
     # other trouble is more informative. `min` picks a host with another trouble first, since False sorts before True.
     troubled = [name for name, state in working.items() if state.trouble]
-    shown_host = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
+    shown_host = min(troubled, key=lambda name: may_be_waiting_for_marathon(working[name].trouble_code), default=None)
 
-    return Resolvers(
+    return ResolversHealth(
         missing=tuple(name for name in statuses if name not in working),
         resolving=len(working),
         apps=max((state.apps for state in working.values()), default=0),
@@ -179,7 +179,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     )
 
 
-def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> bool:
+def _is_caused_by_marathon(resolvers: ResolversHealth, healths: Mapping[str, Health | None]) -> bool:
     """Return whether the resolvers are unhealthy only because Marathon is unhealthy.
 
     `doctor` then reports only Marathon. `healths` has the health of each component of the cluster, by name.
@@ -214,25 +214,25 @@ COMPONENT = Component(
     title="Names",
     stage="names",  # the stage of `bootstrap` that starts the service
     group="mesos_names",  # the name of the group and of the role in Ansible
-    removed_by=("names_service",),  # the module that uninstalls it from a host that no longer has the role
+    removal_modules=("names_service",),  # the module that uninstalls it from a host that no longer has the role
     folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),  # the files that the service creates in that folder
     memory_mb=lambda cluster: 96,
     # There is no log file: everything goes to the journal.
     log=lambda cluster: "/dev/null",
     address=lambda cluster, host: endpoint(service.split_network(cluster.names).resolver, 53),
-    rollback_loss=_describe_rollback_loss,
+    describe_rollback_loss=_describe_rollback_loss,
     leftovers=_list_leftovers,
     probe=Probe(
         title="Names",
         key="names",
         summary_key="names",
-        ask=ask,
-        read=read,
-        judge=judge,
-        is_symptom=_is_symptom,
+        ask=build_status_script,
+        read=parse_status,
+        judge=judge_resolvers,
+        is_symptom=_is_caused_by_marathon,
         is_at_fault=lambda state: not state.resolving or bool(state.trouble),
         fix=lambda resolvers: resolvers.fix,
     ),
-    refusals=service.refusals,
+    refusals=service.find_refusals,
 )

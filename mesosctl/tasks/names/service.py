@@ -127,7 +127,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the packages, files and service that a host needs. If it no longer has the role `names`, remove them."""
     if not host.has(Role.NAMES):
         was_installed = FOLDER in facts.ownership.paths
-        return _remove_service(facts) if was_installed else []
+        return _build_service_removal(facts) if was_installed else []
 
     settings = cluster.names
     unit = NamesUnit(
@@ -154,7 +154,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
-def _remove_service(facts: Facts) -> list[Resource]:
+def _build_service_removal(facts: Facts) -> list[Resource]:
     """Return the resources that remove the service, its network, its AppArmor rules and its files."""
     return [
         ServiceRemoved(name=SERVICE, manager=facts.init),
@@ -224,7 +224,7 @@ def _marathon_login(cluster: Cluster) -> str:
     return f"{NAMES}:{password_in_use}"
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Yield the problems that prevent the service from being installed on a host."""
     if not host.has(Role.NAMES):
         return

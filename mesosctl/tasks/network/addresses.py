@@ -86,7 +86,7 @@ def _resolve_each_host_once(cluster: Cluster, facts: Mapping[str, Facts]) -> Clu
 def _set_addresses(cluster: Cluster, places: Iterable[ClusterAddress]) -> Cluster:
     """Return the cluster with these addresses, both in its list of all addresses and in each host's `place`."""
     known = replace(cluster.origins.learned, places=tuple(sorted(places, key=lambda place: place.entry)))
-    return cluster if known == cluster.origins.learned else learned.apply_to(cluster, known)
+    return cluster if known == cluster.origins.learned else learned.apply_learned(cluster, known)
 
 
 class AddressFinder:
@@ -109,11 +109,13 @@ class AddressFinder:
             return host.place or self._resolve_through_peers(host)
         if self._must_use_entry(host, facts):
             return None
-        if self._keeps_name(host):
-            return self._keep_name(host, [*self._merge_peer_lookups(host), *facts.network.lookups.get(host.entry, ())])
+        if self._should_keep_name(host):
+            return self._make_address_from_name(
+                host, [*self._merge_peer_lookups(host), *facts.network.lookups.get(host.entry, ())]
+            )
 
         place = (
-            self._resolve_entry(host, facts)
+            self._resolve_entry_in_dns(host, facts)
             or self._keep_current_address(host, facts)
             or self._take_only_candidate(host, facts)
         )
@@ -154,11 +156,11 @@ class AddressFinder:
         # `own_addresses` returns the addresses with which the host was installed. Such an address need not be on an
         # interface: it may be a floating IP, which the operator has made to work.
         is_installed_with_it = not host.place and own_addresses(facts) == {host.entry}
-        return is_installed_with_it or listens_elsewhere(self._cluster, host)
+        return is_installed_with_it or has_explicit_listen_addresses(self._cluster, host)
 
     # Rules 2 to 4
 
-    def _resolve_entry(self, host: Host, facts: Facts) -> ClusterAddress | None:
+    def _resolve_entry_in_dns(self, host: Host, facts: Facts) -> ClusterAddress | None:
         """Rule 2: return the address to which the host's entry resolves, if the host has that address."""
         if self._is_single_host and is_loopback(host.entry):
             return ClusterAddress(entry=host.entry, ip="127.0.0.1", kind=AddressKind.RESOLVED)
@@ -210,8 +212,8 @@ class AddressFinder:
         The result is provisional. Once the host can be reached, its own facts decide.
         """
         resolved = self._merge_peer_lookups(host)
-        if self._is_named_by_peers(host):
-            return self._keep_name(host, resolved)
+        if self._is_configured_by_name_on_peers(host):
+            return self._make_address_from_name(host, resolved)
         return ClusterAddress(entry=host.entry, ip=resolved[0], kind=AddressKind.RESOLVED) if resolved else None
 
     def _choose_kind(self, host: Host, facts: Facts) -> AddressKind:
@@ -226,7 +228,7 @@ class AddressFinder:
 
     # Hosts that an earlier release has configured by name
 
-    def _keeps_name(self, host: Host) -> bool:
+    def _should_keep_name(self, host: Host) -> bool:
         """Return whether the services of a host with facts go on using its name instead of an IP address."""
         if not named_hosts.works_by_name(self._cluster, host, self._facts[host.name]):
             return False
@@ -242,11 +244,13 @@ class AddressFinder:
         """Whether any master is configured by name instead of by IP address. Also true if there is no master."""
         masters = self._cluster.with_role(Role.MASTER)
         return not masters or any(
-            self._keeps_name(master) if master.name in self._facts else self._is_named_by_peers(master)
+            self._should_keep_name(master)
+            if master.name in self._facts
+            else self._is_configured_by_name_on_peers(master)
             for master in masters
         )
 
-    def _is_named_by_peers(self, host: Host) -> bool:
+    def _is_configured_by_name_on_peers(self, host: Host) -> bool:
         """For a host without facts, return whether the services on the other hosts are configured with its name."""
         return not is_address(host.address) and host.entry in self._configured_peers
 
@@ -255,7 +259,7 @@ class AddressFinder:
         """The names and addresses of cluster hosts that appear in the configuration of any host's services."""
         return {address for facts in self._facts.values() for address in named_hosts.collect_configured_peers(facts)}
 
-    def _keep_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
+    def _make_address_from_name(self, host: Host, resolved: Sequence[str]) -> ClusterAddress | None:
         """Return an address of the kind `NAME`, with the IP addresses to which the name has been `resolved`.
 
         If the name does not resolve, return the host's earlier address of that kind, or None.
@@ -340,7 +344,7 @@ class AddressFinder:
         return bool(self._certain_addresses) and all(":" in ip for ip in self._certain_addresses.values())
 
 
-def listens_elsewhere(cluster: Cluster, host: Host) -> bool:
+def has_explicit_listen_addresses(cluster: Cluster, host: Host) -> bool:
     """Return whether the inventory tells every service of the host where to listen.
 
     The services then do not bind to the host's entry, so the entry need not be on one of the host's interfaces.

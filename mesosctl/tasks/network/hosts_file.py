@@ -13,7 +13,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import ANY_SERVICE, Block, Resource
 from mesosctl.support.addresses import is_address
-from mesosctl.tasks.common import is_in_dns, is_named_after_foreign_address
+from mesosctl.tasks.common import is_in_dns, is_named_after_ssh_only_address
 from mesosctl.templates import render
 
 TITLE = "Hosts file"
@@ -42,7 +42,7 @@ def has_line(host: Host) -> bool:
     # `host.entry` is how the inventory lists the host. `is_in_dns` tells whether DNS resolves that entry.
     is_resolved = is_in_dns(host) and host.name == host.entry
     # A "foreign address" is a public or loopback address that only mesosctl's SSH connection uses.
-    is_name = not (is_address(host.name) or is_named_after_foreign_address(host))
+    is_name = not (is_address(host.name) or is_named_after_ssh_only_address(host))
     return is_address(host.address) and is_name and not is_resolved
 
 

@@ -13,7 +13,7 @@ from mesosctl.tasks.common import no_proxy
 from mesosctl.tasks.proxy.tools import TOOLS
 
 
-def warnings(cluster: Cluster) -> list[str]:
+def list_warnings(cluster: Cluster) -> list[str]:
     """Return a sentence for each likely mistake in the proxy's settings."""
     proxy, tools = cluster.proxy, cluster.proxy.tools
     if not proxy.configured:
@@ -35,7 +35,7 @@ def warnings(cluster: Cluster) -> list[str]:
     return messages
 
 
-def login_notes(cluster: Cluster) -> list[str]:
+def list_login_notes(cluster: Cluster) -> list[str]:
     """Return a note if the proxy's credentials are written to files that every user can read. The note lists the
     files.
     """

@@ -57,7 +57,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # Docker reads the proxy only when it starts. On a host that is no longer an agent, a running Docker is also
     # restarted, so that it drops the proxy.
     if host.has(Role.AGENT) or facts.docker_engine.running:
-        desired += restart.resources(facts, fails_tasks=containers.has_tasks_that_fail_on_restart(cluster, host))
+        desired += restart.resources(
+            facts, tasks_fail_on_restart=containers.has_tasks_that_fail_on_restart(cluster, host)
+        )
     return desired
 
 
@@ -104,7 +106,7 @@ def _postpone_restart_for_nodes(cluster: Cluster, facts: Facts, file: Resource) 
 
     drop_in_changes = isinstance(file, File) and current_text != file.content
     if drop_in_changes:
-        desired.append(docker_nodes.reload_systemd(facts.docker_engine.service))
+        desired.append(docker_nodes.make_systemd_reload(facts.docker_engine.service))
 
     nodes_change = docker_nodes.parse_no_proxy(current_text) != docker_nodes.parse_no_proxy(file.content)
     if nodes_change and facts.docker_engine.running:
@@ -136,7 +138,7 @@ def _render_environment(cluster: Cluster, *, export: bool) -> str:
     )
 
 
-def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects the daemon to report, by key."""
     urls = list_shown_urls(cluster)
     return {"HTTPProxy": urls["http"], "HTTPSProxy": urls["https"], "NoProxy": no_proxy.format_for_docker(cluster)}
@@ -151,7 +153,7 @@ def _waits_for_restart(cluster: Cluster, files: ProxyFiles, key: str, value: str
     if key != "NoProxy":
         return False
     is_written = any(",".join(docker_nodes.parse_no_proxy(text)) == declared for text in files.docker.values())
-    return is_written and docker_nodes.may_add_only_nodes(cluster, value.split(","))
+    return is_written and docker_nodes.looks_like_declared_plus_nodes(cluster, value.split(","))
 
 
 def _find_proxy(answer: PrintedValues, url: str) -> str | None:
@@ -217,7 +219,7 @@ TOOL = ProxyTool(
             name="docker",
             position=70,
             script=_SHOW_SCRIPT,
-            list_declared=_list_declared,
+            list_declared=_list_expected_settings,
             waits_for_restart=_waits_for_restart,
         ),
     ),

@@ -43,10 +43,10 @@ def differs_only_in_nodes(cluster: Cluster, current_text: str, desired_text: str
         entries_before_nodes = tuple(entries[:-node_count])
         return entries_before_nodes == no_proxy.list_declared(cluster)
     # mesosctl up to 0.5 wrote no such comment, so it is necessary to guess which entries are nodes.
-    return may_add_only_nodes(cluster, entries)
+    return looks_like_declared_plus_nodes(cluster, entries)
 
 
-def may_add_only_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
+def looks_like_declared_plus_nodes(cluster: Cluster, entries: Sequence[str]) -> bool:
     """Return whether the NO_PROXY list `entries` could consist of the declared entries, followed only by nodes.
 
     The list may be older than the current set of nodes. So any name or address could have been a node, but a network
@@ -63,7 +63,7 @@ def make_postponement_note() -> Resource:
     return make_note("nodes in Docker's NO_PROXY", POSTPONEMENT_MESSAGE)
 
 
-def reload_systemd(service: str) -> Resource:
+def make_systemd_reload(service: str) -> Resource:
     """Return the resource that runs `systemctl daemon-reload` if Docker's drop-in has changed.
 
     Without the reload, the next restart of Docker would still use the old drop-in.

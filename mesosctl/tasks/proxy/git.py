@@ -101,7 +101,7 @@ def _find_login_warnings(cluster: Cluster) -> list[str]:
     return messages
 
 
-def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects git to have, by key."""
     urls = list_shown_urls(cluster)
     url = urls["https"] or urls["http"]
@@ -143,7 +143,7 @@ TOOL = ProxyTool(
     resources=resources,
     exposes_login_in=GITCONFIG,
     find_warnings=_find_login_warnings,
-    readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_declared),),
+    readers=(SettingsReader(name="git", position=30, script=_SHOW_SCRIPT, list_declared=_list_expected_settings),),
     probes=(
         RouteProbe(name="git", position=30, command="git", functions=_TRY_GIT, is_reported_if_missing=True),
         RouteProbe(

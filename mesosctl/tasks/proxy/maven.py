@@ -104,7 +104,7 @@ def _merge_our_proxies(cluster: Cluster, existing: str) -> str:
     return maven_settings.merge(existing, elements.rstrip("\n"))
 
 
-def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects Maven to have, by key."""
     settings = {}
     for scheme, url in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
@@ -191,7 +191,11 @@ TOOL = ProxyTool(
     resources=resources,
     readers=(
         SettingsReader(
-            name="maven", position=60, script=_SHOW_SCRIPT, list_declared=_list_declared, parse_settings=_parse_settings
+            name="maven",
+            position=60,
+            script=_SHOW_SCRIPT,
+            list_declared=_list_expected_settings,
+            parse_settings=_parse_settings,
         ),
     ),
     probes=(

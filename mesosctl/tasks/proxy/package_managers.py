@@ -39,7 +39,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if facts.package_manager == "apt":
         return [_build_apt_file(cluster, facts)]
     if facts.package_manager in DNF_CONF:
-        return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=dnf_conf(cluster))]
+        return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=render_dnf_conf(cluster))]
     return []
 
 
@@ -49,7 +49,7 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
     If the file changes, `notify` marks apt's package lists as outdated, so that the next installation runs `apt-get
     update` first.
     """
-    content = apt_conf(cluster, facts.proxy_files.apt_hosts)
+    content = render_apt_conf(cluster, facts.proxy_files.apt_hosts)
     if not content:
         return FileReverted(path=APT_CONF, notify=("apt-lists",))
 
@@ -59,7 +59,7 @@ def _build_apt_file(cluster: Cluster, facts: Facts) -> Resource:
 
 
 @once_per_cluster
-def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
+def render_apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
     """Return the text of mesosctl's file for apt, or "" if apt gets no proxy.
 
     `source_hosts` are the servers of the host's package sources. apt cannot bypass the proxy for a whole domain, so
@@ -72,7 +72,7 @@ def apt_conf(cluster: Cluster, source_hosts: tuple[str, ...] = ()) -> str:
 
 
 @once_per_cluster
-def dnf_conf(cluster: Cluster) -> str:
+def render_dnf_conf(cluster: Cluster) -> str:
     """Return mesosctl's lines in dnf.conf or yum.conf, or "" if the package manager gets no proxy."""
     proxy = cluster.proxy
     url = proxy.https or proxy.http
@@ -81,7 +81,7 @@ def dnf_conf(cluster: Cluster) -> str:
     return render(DNF_CONF["dnf"], address=str(url), username=proxy.username or "", password=proxy_url.password(proxy))
 
 
-def _list_declared_for_apt(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_apt_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects apt to have. `DIRECT` lists the hosts that bypass the proxy."""
     settings = {f"Acquire::{scheme}::Proxy": url for scheme, url in list_shown_urls(cluster).items()}
     if cluster.proxy.http:
@@ -89,7 +89,7 @@ def _list_declared_for_apt(cluster: Cluster, files: ProxyFiles) -> dict[str, str
     return settings
 
 
-def _list_declared_for_dnf(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_dnf_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     return {"proxy": str(cluster.proxy.https or cluster.proxy.http or "")}
 
 
@@ -167,11 +167,11 @@ TOOL = ProxyTool(
             name="apt",
             position=40,
             script=_SHOW_SCRIPT,
-            list_declared=_list_declared_for_apt,
+            list_declared=_list_expected_apt_settings,
             unordered_keys=("DIRECT",),
         ),
         # dnf needs no script of its own, because `_SHOW_SCRIPT` above reads its settings too.
-        SettingsReader(name="dnf", position=50, script="", list_declared=_list_declared_for_dnf),
+        SettingsReader(name="dnf", position=50, script="", list_declared=_list_expected_dnf_settings),
     ),
     probes=(
         RouteProbe(

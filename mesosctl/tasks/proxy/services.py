@@ -23,7 +23,7 @@ from mesosctl.tasks.sections.ingress import Ingress
 
 def agent_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the agent's service, so that it restarts if its proxy variables have changed."""
-    if not (host.has(Role.AGENT) and _may_run(mesos_service.AGENT, facts)):
+    if not (host.has(Role.AGENT) and _may_be_running(mesos_service.AGENT, facts)):
         return []
     return [mesos_service.agent_service(cluster, host, facts)]
 
@@ -54,12 +54,12 @@ def alertmanager_resources(cluster: Cluster, host: Host, facts: Facts) -> list[R
     for resource in alertmanager_service.resources(cluster, host, facts):
         if isinstance(resource, File) and resource.path in paths:
             desired.append(resource)
-        elif isinstance(resource, Service) and _may_run(resource.name, facts):
+        elif isinstance(resource, Service) and _may_be_running(resource.name, facts):
             desired.append(replace(resource, start=False))
     return desired
 
 
-def _may_run(service: str, facts: Facts) -> bool:
+def _may_be_running(service: str, facts: Facts) -> bool:
     """Return whether a service may be running.
 
     `facts.running` is known only on hosts with systemd. So a service also counts if mesosctl has ever started it.

@@ -24,7 +24,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [File(path=SUDOERS, content=render(SUDOERS), mode="0440")]
 
 
-def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the setting that `proxy show` expects sudo to have."""
     return {"env_keep": "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"}
 
@@ -53,7 +53,11 @@ TOOL = ProxyTool(
     resources=resources,
     readers=(
         SettingsReader(
-            name="sudo", position=80, script=_SHOW_SCRIPT, list_declared=_list_declared, unordered_keys=("env_keep",)
+            name="sudo",
+            position=80,
+            script=_SHOW_SCRIPT,
+            list_declared=_list_expected_settings,
+            unordered_keys=("env_keep",),
         ),
     ),
 )

@@ -72,7 +72,7 @@ def _render_wget2rc(cluster: Cluster) -> str:
     )
 
 
-def _list_declared(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
+def _list_expected_settings(cluster: Cluster, files: ProxyFiles) -> dict[str, str]:
     """Return the settings that `proxy show` expects wget to have. Their names are the same as the shell variables'."""
     return shells.list_variables(cluster, files) | {"use_proxy": "on"}
 
@@ -131,7 +131,11 @@ TOOL = ProxyTool(
     exposes_login_in=f"{WGETRC}, {WGET2RC}",
     readers=(
         SettingsReader(
-            name="wget", position=20, functions=_SHOW_FUNCTIONS, script=_SHOW_SCRIPT, list_declared=_list_declared
+            name="wget",
+            position=20,
+            functions=_SHOW_FUNCTIONS,
+            script=_SHOW_SCRIPT,
+            list_declared=_list_expected_settings,
         ),
     ),
     probes=(

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders, learned
-from mesosctl.model.known_hosts import KnownHosts, known_name
+from mesosctl.model.known_hosts import KnownHosts, format_known_hosts_name
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.record import (
     Record,
@@ -36,7 +36,7 @@ from mesosctl.security import users, vault
 from mesosctl.tasks.record import certificates, recall
 
 
-def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+def refresh_from_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Update the state folder with the record, users and passwords that the servers have now.
 
     This does not store any changes that the present run is only planning to make.
@@ -74,7 +74,7 @@ def store_record(cluster: Cluster, record: Record) -> None:
         if read_cached(state) != record:
             # `learned` has the values that come from the hosts and not from the inventory, such as addresses and
             # ZooKeeper ids.
-            write_private(state.learned, learned.as_text(record.learned))
+            write_private(state.learned, learned.format_learned(record.learned))
             write_private(state.record, f"{format_record(record)}\n")
         _append_missing_lines(
             state.known_hosts, _list_missing_host_keys(cluster, record, KnownHosts(state.known_hosts))
@@ -117,7 +117,7 @@ def store_learned(cluster: Cluster) -> None:
     state = ClusterState(cluster.state_dir)
     if learned.read(state) != cluster.origins.learned:
         with lock_state_folder(state):
-            write_private(state.learned, learned.as_text(cluster.origins.learned))
+            write_private(state.learned, learned.format_learned(cluster.origins.learned))
 
 
 def delete_record(cluster: Cluster) -> None:
@@ -153,7 +153,7 @@ def _list_missing_host_keys(cluster: Cluster, record: Record, known: KnownHosts)
         if member.address not in pinned and not any(known.entries(name, port) for name in names):
             # Store the key under the member's address, not under its name. Another version of the inventory may give
             # that name to a different host.
-            lines += [f"{known_name(member.address, port)} {key}" for key in member.host_keys]
+            lines += [f"{format_known_hosts_name(member.address, port)} {key}" for key in member.host_keys]
     return lines
 
 

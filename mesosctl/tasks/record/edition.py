@@ -42,9 +42,9 @@ def read_recorded(cluster: Cluster, facts: Mapping[str, Facts]) -> int:
     return max((in_record, *(identity_file.edition for identity_file in identity_files if identity_file)))
 
 
-def is_raised(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+def moves_to_later_edition(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the inventory moves an existing cluster to a later edition than it has had."""
-    return choose_for_record(cluster) > read_recorded(cluster, facts) and not all(map(is_blank, facts.values()))
+    return choose_for_record(cluster) > read_recorded(cluster, facts) and not all(map(is_unused_host, facts.values()))
 
 
 def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -53,14 +53,14 @@ def is_new(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     That is known only if enough hosts have answered: all servers, or all hosts if this machine has a cached record of
     the cluster. A cluster also does not count as new if the operator has just run `mesosctl state import` for it.
     """
-    if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_blank, facts.values())):
+    if ClusterState(cluster.state_dir).imported.exists() or not facts or not all(map(is_unused_host, facts.values())):
         return False
 
     must_have_answered = cluster.hosts if recall.list_known_records(cluster, facts) else identity.servers(cluster)
     return all(host.name in facts for host in must_have_answered)
 
 
-def is_blank(facts: Facts) -> bool:
+def is_unused_host(facts: Facts) -> bool:
     """Return whether a host has never been part of a cluster. Installed packages do not count."""
     mesos, zookeeper = facts.mesos, facts.zookeeper
     was_set_up_by_mesosctl = facts.identity.record or facts.record.copy or mesos.installed or zookeeper.ours

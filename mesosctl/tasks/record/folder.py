@@ -18,7 +18,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, folders
 from mesosctl.model.private_files import lock_state_folder, write_private
 from mesosctl.model.record import find_folder_with_id, read_cached
-from mesosctl.model.state import ClusterState, is_noted, list_folders_named, read_lines_or_empty
+from mesosctl.model.state import ClusterState, is_inventory_listed, list_folders_named, read_lines_or_empty
 from mesosctl.shared.durable_folders import sync_folder
 from mesosctl.tasks import identity
 from mesosctl.tasks.earlier_releases import without_record
@@ -52,21 +52,21 @@ def find_foreign_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> set[st
     return set() if certified & own_aliases else certified
 
 
-def is_in_doubt(cluster: Cluster) -> bool:
+def may_belong_to_other_cluster(cluster: Cluster) -> bool:
     """Return whether the state folder looks like another cluster's before any host is asked. The hosts must then
     decide.
     """
     return bool(find_foreign_servers(cluster, {}))
 
 
-def is_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+def is_being_rebuilt(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
     """Return whether the operator is rebuilding a lost cluster on new hosts.
 
     That is the case if no host has been installed before, and `mesosctl state import` was run for this inventory. The
-    import lists the inventory's path in the file `imported`, and `is_noted` looks for the path there.
+    import lists the inventory's path in the file `imported`, and `is_inventory_listed` looks for the path there.
     """
     are_new = not any(host.identity.record or identity.own_addresses(host) for host in facts.values())
-    return are_new and is_noted(cluster.path, ClusterState(cluster.state_dir).imported)
+    return are_new and is_inventory_listed(cluster.path, ClusterState(cluster.state_dir).imported)
 
 
 def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
@@ -86,8 +86,8 @@ def must_move(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
         # this cluster after all.
         return False
 
-    may_inherit = not state.inventories.exists() or is_noted(cluster.path, state.inventories)
-    return not (may_inherit and is_rebuilt(cluster, facts))
+    may_inherit = not state.inventories.exists() or is_inventory_listed(cluster.path, state.inventories)
+    return not (may_inherit and is_being_rebuilt(cluster, facts))
 
 
 def move_to_own_folder(cluster: Cluster, facts: Mapping[str, Facts]) -> Path:
@@ -128,7 +128,7 @@ def _list_files_to_copy(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
     A cluster that is being rebuilt always gets the vault, the users and Marathon's secret keys, because they were
     imported for it.
     """
-    state, rebuilt = ClusterState(cluster.state_dir), is_rebuilt(cluster, facts)
+    state, rebuilt = ClusterState(cluster.state_dir), is_being_rebuilt(cluster, facts)
     trusted_cas = {authority for host in facts.values() for authority in host.identity.authorities}
     accepted_ssh_keys = {
         extract_key(line) for host in facts.values() for lines in host.ssh.operator_keys.values() for line in lines

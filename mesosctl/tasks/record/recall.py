@@ -41,7 +41,7 @@ def apply_cluster_record(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
     # this revision is already in the cache, this machine has these values or even newer values, and must keep them.
     cached = read_cached(ClusterState(cluster.state_dir))
     if record.revision > (cached.revision if cached else 0):
-        cluster = learned.apply_to(cluster, record.learned)
+        cluster = learned.apply_learned(cluster, record.learned)
     return cluster
 
 

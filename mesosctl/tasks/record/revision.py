@@ -21,7 +21,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.record import Author, Record, format_record
 from mesosctl.model.state import ClusterState, read_lines_or_empty
-from mesosctl.model.vault import Issued, Vault, fingerprint
+from mesosctl.model.vault import IssuedCertificate, Vault, fingerprint
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource
 from mesosctl.security import vault
@@ -86,7 +86,7 @@ def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, con
     return desired
 
 
-def removed_file(path: str) -> Resource:
+def build_file_removal(path: str) -> Resource:
     """Return a resource whose `revert` deletes one of the two files, for `mesosctl reset`. Its `apply` never runs."""
     return Command(name=RESOURCE_NAMES[path], check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
 
@@ -137,7 +137,7 @@ def _update_members(cluster: Cluster, record: Record, facts: Mapping[str, Facts]
 
 def _list_issued_certificates(
     cluster_vault: Vault, facts: Mapping[str, Facts], member_names: Collection[str]
-) -> Iterator[Issued]:
+) -> Iterator[IssuedCertificate]:
     """Yield the certificates that the record should list: the new certificates, and the listed ones whose CA is valid.
 
     If a member is down, each run prepares a new certificate for it, and cannot install that certificate. The record
@@ -153,7 +153,7 @@ def _list_issued_certificates(
         host = holder.rpartition("@")[2]  # a holder is HOST, agent@HOST or ingress@HOST
         is_first_for_member = host in member_names and holder not in holders_with_current_ca
         if certificate_fingerprint not in kept and (host in facts or is_first_for_member):
-            yield Issued(holder, certificate_fingerprint, ca_fingerprints[0])
+            yield IssuedCertificate(holder, certificate_fingerprint, ca_fingerprints[0])
 
 
 def _store_file(path: str, line: str, guard: str = "") -> Command:

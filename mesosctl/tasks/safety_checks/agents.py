@@ -137,7 +137,7 @@ def _find_dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
     assert facts.mesos.agent is not None
     current_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
-    dropped_paths = {offered.disk_path(name) for name in current_amounts.keys() - new_amounts.keys()}
+    dropped_paths = {offered.parse_disk_path(name) for name in current_amounts.keys() - new_amounts.keys()}
     return [disk for disk in agent_identity.list_reserved_disks(facts) if disk in dropped_paths]
 
 

@@ -4,8 +4,8 @@
 with the CA and the cluster's passwords. A vault may be out of date, or may lack the CA's private key (`vault.signer` is
 then None). The checks keep such a machine from installing the wrong secrets.
 
-The checks yield `Problem`s, which stop the run unless they are warnings. `OBTAIN` and `OBTAIN_KEY` are advice on how to
-get the secrets or the key from another machine.
+The checks yield `Problem`s, which stop the run unless they are warnings. `OBTAIN_SECRETS_ADVICE` and
+`OBTAIN_CA_KEY_ADVICE` are advice on how to get the secrets or the key from another machine.
 
 A *rotation* replaces the CA and the passwords in three steps: the hosts first trust the new CA too, then use it, and
 finally drop the old CA. Meanwhile the vault has two *generations* of secrets. In every list of CAs or generations, the
@@ -21,7 +21,7 @@ from datetime import UTC, datetime, timedelta
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, parse_authorities
+from mesosctl.model.vault import OBTAIN_CA_KEY_ADVICE, OBTAIN_SECRETS_ADVICE, Authority, Vault, parse_authorities
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.vault import RENEW_BEFORE_EXPIRY, list_needed_certificates
 from mesosctl.support.text import list_some
@@ -38,11 +38,11 @@ _NO_KEY = "this machine does not have the key of the cluster's certificate autho
 URGENT_RENEWAL = timedelta(days=14)
 """If a certificate expires sooner than this, its renewal cannot wait for a machine that has the CA's key."""
 
-Trusted = Mapping[str, Sequence[Authority]]
+TrustedCasByHost = Mapping[str, Sequence[Authority]]
 """The CAs that each host trusts, by host name."""
 
 
-def find_refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
+def find_refusals(cluster: Cluster, trusted: TrustedCasByHost) -> Iterator[Problem]:
     """Refuse a run if this machine is out of date. If it is current, refuse the hosts that use a CA unknown to it."""
     if refusal := check_machine_is_current(cluster, trusted):
         yield refusal
@@ -77,7 +77,7 @@ def find_hosts_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str
     return hosts_behind if has_current_server else ()
 
 
-def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | None:
+def check_machine_is_current(cluster: Cluster, trusted: TrustedCasByHost) -> Problem | None:
     """Return a refusal if this machine's inventory or secrets do not match the CAs that the hosts trust, or None."""
     own_cas = set(parse_authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
     secured = {name: host_cas for name, host_cas in trusted.items() if host_cas}
@@ -107,7 +107,7 @@ def check_machine_is_current(cluster: Cluster, trusted: Trusted) -> Problem | No
 
 
 def _check_vault_is_current(
-    cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: Trusted
+    cluster: Cluster, vault: Vault, own_cas: set[Authority], trusted: TrustedCasByHost
 ) -> Problem | None:
     """Return a refusal if this machine's vault is missing, is outdated, or belongs to another cluster. Else return
     None.
@@ -133,13 +133,16 @@ def _check_vault_is_current(
     if shares_ca_with_cluster and all(_is_current(vault, host_cas) for host_cas in related_ca_lists):
         return None
 
-    fix = OBTAIN
+    fix = OBTAIN_SECRETS_ADVICE
     if not has_secrets(cluster):
         what = "this machine does not have the cluster's certificates and passwords"
         masters = [host.name for host in cluster.with_role(Role.MASTER)]
         if masters and trusted.keys().isdisjoint(masters):
             what += f", and could not read them from a master ({list_some(masters, 'in all')})"
-            fix = f"check that a master is up and that you can log in to it, and try again. Otherwise {OBTAIN}"
+            fix = (
+                "check that a master is up and that you can log in to it, and try again. "
+                f"Otherwise {OBTAIN_SECRETS_ADVICE}"
+            )
     elif shares_ca_with_cluster:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
@@ -164,7 +167,7 @@ def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -
             CLUSTER_SECRETS,
             (),
             "this machine has no certificates and passwords, and reaches no server to ask whether the cluster has any",
-            f"in a new cluster, start a server first. Otherwise {OBTAIN}",
+            f"in a new cluster, start a server first. Otherwise {OBTAIN_SECRETS_ADVICE}",
             may_be_accepted=True,
         )
 
@@ -172,7 +175,7 @@ def check_secrets_may_be_generated(cluster: Cluster, reached: Collection[str]) -
 def check_certificates_can_be_issued(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Refuse a run if some of these hosts urgently need a new certificate, and this machine lacks the CA's key."""
     if urgent := _find_unrenewable_hosts(cluster, hosts, URGENT_RENEWAL):
-        yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_KEY)
+        yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_CA_KEY_ADVICE)
 
 
 def warn_of_postponed_work(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
@@ -200,7 +203,9 @@ def _find_unrenewable_hosts(cluster: Cluster, hosts: Collection[str], margin: ti
     # Only certificates that are installed on a host count here. `vault.hosts` has the existing certificates, by the
     # name of their holder.
     needed_certificates = (
-        needed for needed in list_needed_certificates(cluster, cluster.settings(Ingress).domains) if needed.is_installed
+        needed
+        for needed in list_needed_certificates(cluster, cluster.settings(Ingress).domains)
+        if needed.belongs_on_host
     )
     lacking_hosts = (
         needed.host.name
@@ -218,7 +223,7 @@ def check_rotation_can_continue(cluster: Cluster) -> Iterator[Problem]:
     vault = cluster.vault
     if vault and len(vault.generations) > 1 and not vault.newest.authority.key:
         what = "another control machine has begun a rotation, and has the key of the new certificate authority"
-        yield Problem(AUTHORITY_KEY, (), what, f"finish it there, or {OBTAIN_KEY}")
+        yield Problem(AUTHORITY_KEY, (), what, f"finish it there, or {OBTAIN_CA_KEY_ADVICE}")
 
 
 def has_secrets(cluster: Cluster) -> bool:
@@ -249,4 +254,8 @@ def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
 
 def _advise_newer_inventory(cluster: Cluster) -> str:
     advice = f"get the current inventory, or write `secure: true` into {cluster.path.name}"
-    return advice if has_secrets(cluster) else f"{advice}. It also needs the certificates and passwords: {OBTAIN}"
+    return (
+        advice
+        if has_secrets(cluster)
+        else f"{advice}. It also needs the certificates and passwords: {OBTAIN_SECRETS_ADVICE}"
+    )

@@ -61,7 +61,7 @@ def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Clai
     """Return the claims that follow from these resources. `listening` has the ports of the host's programs."""
     files = {resource.path: resource for resource in resources if isinstance(resource, File)}
     services = [resource.name for resource in resources if isinstance(resource, Service)]
-    units = {service: path for service in services for path in unit_paths(service) if path in files}
+    units = {service: path for service in services for path in list_unit_paths(service) if path in files}
 
     # Merge the directories that have the same path.
     directories: dict[str, Directory] = {}
@@ -80,7 +80,7 @@ def collect_claims(resources: list[Resource], listening: Iterable[Port]) -> Clai
     )
 
 
-def unit_paths(service: str) -> tuple[str, ...]:
+def list_unit_paths(service: str) -> tuple[str, ...]:
     """Return all paths at which a service with this name can be defined.
 
     They all matter, because mesosctl's unit would override another program's unit of the same name at any of them.

@@ -21,11 +21,11 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
     """Refuse to lower the cluster's edition, and refuse to raise it while the last upgrade can still be rolled back."""
     recorded = edition.read_recorded(cluster, facts)
     # If no host has ever been part of a cluster, there is no earlier edition to protect.
-    if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_blank, facts.values())):
+    if edition.choose_for_record(cluster) < recorded and not all(map(edition.is_unused_host, facts.values())):
         yield _refuse_older_edition(cluster, recorded)
 
     upgraded = tuple(name for name, host_facts in facts.items() if host_facts.can_roll_back)
-    if upgraded and edition.is_raised(cluster, facts):
+    if upgraded and edition.moves_to_later_edition(cluster, facts):
         yield Problem(
             "edition-rollback",
             upgraded,
@@ -39,7 +39,7 @@ def check_before_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> list[P
 
     The upgrade would promise a rollback to the present version, but that rollback could not undo the new edition.
     """
-    if not edition.is_raised(cluster, facts):
+    if not edition.moves_to_later_edition(cluster, facts):
         return []
     what = f"the hosts need an upgrade, and its rollback could not undo edition {cluster.defaults} of the defaults"
     fix = "undo the change of `defaults`, run `mesosctl upgrade` and `mesosctl upgrade --finalize`, and change it again"
@@ -51,7 +51,7 @@ def _refuse_older_edition(cluster: Cluster, recorded: int) -> Problem:
     has_edition = f"the cluster has edition {recorded} of the defaults"
     # An inventory that omits `defaults` normally takes the edition from the cluster. It gets an older edition only if
     # this version of mesosctl does not know the cluster's edition.
-    if cluster.origins.omits_edition:
+    if cluster.origins.takes_edition_from_hosts:
         return Problem("edition-older", (), f"{has_edition}, which this mesosctl does not know", "use a later mesosctl")
 
     declared = f"edition {cluster.defaults}" if cluster.defaults else "none"

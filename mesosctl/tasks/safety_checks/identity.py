@@ -80,7 +80,7 @@ def find_refusals(
     for check_results in (
         (_refuse_group(cluster, group, facts) for group in foreign_groups),
         _check_cluster_ids(cluster, member_facts),
-        _check_common_members(cluster, member_facts, names_by_address, may_shrink=may_shrink),
+        _check_servers_know_other_hosts(cluster, member_facts, names_by_address, may_shrink=may_shrink),
         _check_cluster_name(cluster, member_facts),
         _check_swapped_hosts(cluster, member_facts),
         state_folder.find_refusals(cluster, member_facts),
@@ -208,7 +208,7 @@ def _check_cluster_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
         yield Problem(OTHER_CLUSTER, foreign_hosts, what, MOVE_ADVICE, may_be_accepted=True)
 
 
-def _check_common_members(
+def _check_servers_know_other_hosts(
     cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
 ) -> Iterator[Problem]:
     """Refuse a server if the inventory has none of the other hosts that the server works with.

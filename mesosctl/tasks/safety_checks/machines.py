@@ -10,8 +10,8 @@ The cluster's servers keep a *record*, which lists the hosts that belong to the 
 matched with a host of the inventory by its *entry*: the address or name that the inventory gives for the host. That is
 `host.entry` for a host, and `member.address` for a member. `facts` is what each host has reported, by host name.
 
-An inventory has either a list of hosts for each role (`origins.has_lists`), or one mapping `hosts`. The advice differs
-between the two forms.
+An inventory has either a list of hosts for each role (`origins.has_role_lists`), or one mapping `hosts`. The advice
+differs between the two forms.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def find_duplicate_machines(cluster: Cluster, facts: Mapping[str, Facts]) -> Ite
         if first is host:
             continue
         fix = f"delete {host.name}, and give its roles to {first.name}"
-        if cluster.origins.has_lists:
+        if cluster.origins.has_role_lists:
             fix = f"in the lists, write {first.name} instead of {host.name}"
         yield Problem(HOST_TWICE, (host.name,), f"is the same machine as {first.name}", fix)
 
@@ -79,7 +79,7 @@ def check_changed_entries(
 
 def format_inventory_line(cluster: Cluster, host: Host, name: str) -> str:
     """Return the inventory line that lists `host` under `name`, with its present address and SSH settings."""
-    if not cluster.origins.has_lists:
+    if not cluster.origins.has_role_lists:
         return f"{name}: {{address: {host.entry}, …}}"
 
     # Leave out the user and the port if they are the defaults.
@@ -133,7 +133,7 @@ def _make_rename_refusal(cluster: Cluster, lines: Mapping[str, str]) -> Problem:
     `lines` has, for each host, the inventory line that would keep its old name. The advice is to use those lines now.
     The operator can still rename the host in a later run, once the new entry is recorded.
     """
-    where = "in the lists" if cluster.origins.has_lists else "below `hosts`"
+    where = "in the lists" if cluster.origins.has_role_lists else "below `hosts`"
     return Problem(
         HOST_RENAMED,
         tuple(lines),

@@ -18,7 +18,7 @@ from mesosctl.support.addresses import is_address, is_loopback
 from mesosctl.support.text import list_some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.earlier_releases import named_hosts
-from mesosctl.tasks.network.addresses import AddressFinder, listens_elsewhere
+from mesosctl.tasks.network.addresses import AddressFinder, has_explicit_listen_addresses
 
 HOST_ADDRESS = "host-address"
 OTHER_NETWORK_ADVICE = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
@@ -130,4 +130,6 @@ def binds_address(cluster: Cluster, host: Host) -> bool:
 
     That is the default, but the inventory can tell these services to listen elsewhere.
     """
-    return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not listens_elsewhere(cluster, host)
+    return bool(host.roles & {Role.ZOOKEEPER, Role.MASTER, Role.AGENT}) and not has_explicit_listen_addresses(
+        cluster, host
+    )

@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.problems import Problem, merge_problems
 from mesosctl.support.text import MAX_LISTED_NAMES, quoted_if_unprintable
-from mesosctl.tasks.ports import port_advice
+from mesosctl.tasks.ports import advise_on_port_conflict
 
 FOREIGN_IDS = {
     "zookeeper": "zookeeper-foreign",
@@ -27,7 +27,7 @@ FOREIGN_IDS = {
     "": "service-foreign",
 }
 """The id of the refusal for each service. The key "" stands for all other services."""
-SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
+EQUIVALENT_REFUSAL_IDS = {"zookeeper-directory": "zookeeper-foreign"}
 """Maps the id of a refusal from another module to the id that this module uses for the same files."""
 
 
@@ -42,7 +42,7 @@ def find_refusals(facts: Mapping[str, Facts], other_refusals: Iterable[Problem])
     """
     # Pairs of (refusal id, host name).
     already_refused = {
-        (SAME_SUBJECT.get(refusal.id, refusal.id), name)
+        (EQUIVALENT_REFUSAL_IDS.get(refusal.id, refusal.id), name)
         for refusal in other_refusals
         if not refusal.may_be_accepted
         for name in refusal.hosts
@@ -96,7 +96,8 @@ def _make_port_refusal(listener: ForeignListener) -> Problem:
         "port-foreign",
         (),
         f"the service {listener.service} needs port {listener.port}, which is in use by {listener.holder}",
-        f"{port_advice(listener.service, listener.key)}; accept this only if the two listen on different addresses",
+        f"{advise_on_port_conflict(listener.service, listener.key)}; "
+        "accept this only if the two listen on different addresses",
         may_be_accepted=True,
     )
 

@@ -29,8 +29,8 @@ SHARED_SECRETS = "shared-secrets"
 def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Refuse to use a state folder that belongs to a cluster with other servers.
 
-    The exception is a lost cluster that is being rebuilt (`is_rebuilt`). All its hosts are new, and the operator has
-    run `mesosctl state import` for this inventory.
+    The exception is a lost cluster that is being rebuilt (`is_being_rebuilt`). All its hosts are new, and the operator
+    has run `mesosctl state import` for this inventory.
     """
     other_servers = folder.find_foreign_servers(cluster, facts) if facts else set()
     if not other_servers:
@@ -41,7 +41,7 @@ def find_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Prob
         f"{cluster.name} is the name of a cluster with other servers ({server_list}), whose "
         "passwords and keys these hosts would get"
     )
-    if not folder.is_rebuilt(cluster, facts):
+    if not folder.is_being_rebuilt(cluster, facts):
         fix = (
             "for a separate cluster, choose another `name`, or run `mesosctl plan` while all hosts are up. If these "
             "hosts replace all of those, first run `mesosctl state import FILE` with a backup or an export"

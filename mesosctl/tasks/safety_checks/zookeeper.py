@@ -242,9 +242,9 @@ def _check_myid(
     if len(configured_ids) == 1 and int(myid) not in configured_ids:
         [configured_id] = configured_ids
         # Advise correcting `myid` if the inventory agrees with zoo.cfg, or if the inventory has merely taken over the
-        # wrong id. The latter happens in an inventory that lists its hosts by role (`has_lists`), which declares no
-        # ids. Each host then gets the id from its `myid`, unless another server has that id.
-        is_id_taken_from_myid = cluster.origins.has_lists and not any(
+        # wrong id. The latter happens in an inventory that lists its hosts by role (`has_role_lists`), which declares
+        # no ids. Each host then gets the id from its `myid`, unless another server has that id.
+        is_id_taken_from_myid = cluster.origins.has_role_lists and not any(
             int(myid) in ensemble for ensemble in configured_ensembles
         )
         if configured_id == host.zookeeper_id or is_id_taken_from_myid:
@@ -259,7 +259,7 @@ def _check_myid(
 
     if matches_inventory:
         return
-    if cluster.origins.has_lists:
+    if cluster.origins.has_role_lists:
         what = f"its ZooKeeper has the id {myid} in {path}, which belongs to another server of the ensemble"
         fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
     else:

@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import ServiceConfiguration
 from mesosctl.model import Cluster, Role
-from mesosctl.model.vault import OBTAIN
+from mesosctl.model.vault import OBTAIN_SECRETS_ADVICE
 from mesosctl.problems import Problem
 from mesosctl.support.text import bracket_ipv6, list_some
 from mesosctl.tasks.common import configuration_directory, has_generated_credentials, zookeeper_logins
@@ -134,7 +134,7 @@ def _compute_acl_id(login: str) -> str:
 def _explain_login_fix(cluster: Cluster) -> str:
     """Return advice on how to get the credentials that the cluster uses now."""
     if has_generated_credentials(cluster):
-        return f"this control machine lacks the cluster's passwords: {OBTAIN}"
+        return f"this control machine lacks the cluster's passwords: {OBTAIN_SECRETS_ADVICE}"
     return (
         "set zookeeper.credentials to the username and password that the cluster uses now: they are in "
         f"{configuration_directory(cluster)}/zk on a master, as zk://USERNAME:PASSWORD@SERVERS. "

@@ -48,7 +48,7 @@ class WebhookKind(CopiedSecretKind):
         if isinstance(node, nodes.Scalar) and _URL.fullmatch(node.text) and not _TOKEN.search(node.text):
             # Error messages quote lines of the inventory. Keep this line out of them anyway, because `_TOKEN` does not
             # recognise short tokens.
-            reader.hide(node.mark)
+            reader.hide_rest_of_line(node.mark)
             webhook = Secret(LITERAL, node.text)
         else:
             webhook = super().read(node, path, reader)
@@ -85,10 +85,10 @@ def _check_mail(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -
     """
     for present, needed in (("username", "password"), ("password", "username")):
         if present in values and needed not in values:
-            reader.complain((*path, present), f"`{present}` needs `{needed}`", involved=((*path, needed),))
+            reader.report_at_path((*path, present), f"`{present}` needs `{needed}`", involved=((*path, needed),))
     for key in ("password", "ca"):
         if key in values and not values.get("tls", True):
-            reader.complain((*path, key), f"`{key}` needs TLS", expected=f"no `tls: false`, or no `{key}`")
+            reader.report_at_path((*path, key), f"`{key}` needs TLS", expected=f"no `tls: false`, or no `{key}`")
 
 
 @frozen(kw_only=True)

@@ -20,7 +20,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, File, FileReverted, Resource
-from mesosctl.tasks.common import is_in_dns, is_named_after_foreign_address, root
+from mesosctl.tasks.common import is_in_dns, is_named_after_ssh_only_address, root
 from mesosctl.tasks.earlier_releases import root_ssh_config
 from mesosctl.templates import render
 
@@ -86,7 +86,7 @@ def list_peer_names(host: Host) -> list[str]:
     """
     if is_in_dns(host):
         return list(host.aliases)
-    if is_named_after_foreign_address(host) or _is_named_after_gateway(host):
+    if is_named_after_ssh_only_address(host) or _is_named_after_gateway(host):
         return [host.address]
     return list(dict.fromkeys([host.name, host.address]))
 

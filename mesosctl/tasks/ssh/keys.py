@@ -44,9 +44,9 @@ def build_own_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
     known_hosts = Block(path=client.KNOWN_HOSTS, name="nodes", content=_render_known_hosts(cluster))
 
     has_only_revoked_node_key = bool(cluster.keys.node_public) and not _format_node_key_lines(cluster)
-    if cluster.keys.leaves_node_key or has_only_revoked_node_key:
+    if cluster.keys.keeps_present_node_key or has_only_revoked_node_key:
         # The machine that runs mesosctl lacks the current nodes' key. Either it could not fetch the key from any master
-        # (`leaves_node_key`), or its own copy has been revoked. So leave the key on the host unchanged.
+        # (`keeps_present_node_key`), or its own copy has been revoked. So leave the key on the host unchanged.
         client_config = client.resources(cluster, host, facts, has_key=facts.ssh.has_node_key)
         return [*folders, *operator_access, known_hosts, *client_config]
 

@@ -90,7 +90,7 @@ class Ensemble:
     """The members that are not part of the quorum, or did not respond."""
 
     @property
-    def to_lose(self) -> int:
+    def tolerated_failures(self) -> int:
         """The number of members that can still fail before the quorum is lost."""
         return max(0, len(self.leaders) + len(self.followers) - majority(self.members))
 
@@ -111,8 +111,8 @@ class Ensemble:
             details = ["no leader"]
 
         if self.verdict in (EnsembleVerdict.HEALTHY, EnsembleVerdict.DEGRADED) and self.members > 1:
-            tolerance = f"tolerates {plural(self.to_lose, 'more failure')}"
-            details.append(tolerance if self.to_lose else "the next failure will cost the quorum")
+            tolerance = f"tolerates {plural(self.tolerated_failures, 'more failure')}"
+            details.append(tolerance if self.tolerated_failures else "the next failure will cost the quorum")
         return Description(self.verdict, details, DISPLAY_LEVELS.get(self.verdict, "warning"), self.missing)
 
 
@@ -224,7 +224,7 @@ COMPONENT = Component(
     stage="zookeeper",
     group="zookeeper",
     # The steps of `bootstrap` that remove the server from a host which has lost the role.
-    removed_by=("zookeeper",),
+    removal_modules=("zookeeper",),
     folders=lambda cluster, host: _get_declared_folders(cluster),
     # Patterns for the server's own files in those folders. Nothing else there is ever deleted.
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
@@ -233,7 +233,9 @@ COMPONENT = Component(
     log=service.log_file,
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
     # What anyone who can connect may do without a password. The text is used in a security warning.
-    open_to_all=lambda cluster, host: "" if cluster.zookeeper.credentials else "change any app, and which master leads",
+    describe_open_access=lambda cluster, host: (
+        "" if cluster.zookeeper.credentials else "change any app, and which master leads"
+    ),
     leftovers=_list_leftovers,
     probe=Probe(
         title="ZooKeeper",

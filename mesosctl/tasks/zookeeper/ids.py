@@ -4,11 +4,11 @@ A server that changes its id forgets its votes, and a new server with an old id 
 So each server stores a record of all ids that were ever assigned (see `mesosctl.tasks.identity`). An id that is no
 longer in use is *retired*.
 
-An inventory may declare each `zookeeper_id` itself. An inventory that only lists hosts by role (`has_lists`) has no
-ids, so they are worked out here from what the hosts report (`facts`).
+An inventory may declare each `zookeeper_id` itself. An inventory that only lists hosts by role (`has_role_lists`) has
+no ids, so they are worked out here from what the hosts report (`facts`).
 
 `cluster.origins.learned` holds the values that mesosctl has learned from the hosts, including these ids.
-`learned.apply_to` returns a cluster whose hosts have those values, and gives an unused id to each new server.
+`learned.apply_learned` returns a cluster whose hosts have those values, and gives an unused id to each new server.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def assign_zookeeper_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluste
 
     Raises RefusedError if no id is left for a new server.
     """
-    return learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
+    return learned.apply_learned(cluster, replace(cluster.origins.learned, zookeeper=_plan_ids(cluster, facts)))
 
 
 def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
@@ -56,7 +56,7 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     used_ids = retired | {number for number, _ in (*zoo_cfg_claims, *recorded_claims)}
 
     # The inventory declares the ids itself, so only the retired ones need to be recorded.
-    if not cluster.origins.has_lists:
+    if not cluster.origins.has_role_lists:
         return ZooKeeperIds(retired=tuple(sorted(used_ids - {host.zookeeper_id for host in cluster.hosts})))
 
     # A server's own `myid` has priority over zoo.cfg, and zoo.cfg over the records.
@@ -64,9 +64,11 @@ def _plan_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
     known = ZooKeeperIds(
         servers=_pick_first_claims(cluster, [*myid_claims, *zoo_cfg_claims, *recorded_claims]), retired=tuple(used_ids)
     )
-    # `apply_to` gives each new server an id above all `retired` ids. `known` declares every used id as retired, so that
-    # no new server gets one of them.
-    members = learned.apply_to(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
+    # `apply_learned` gives each new server an id above all `retired` ids. `known` declares every used id as retired, so
+    # that no new server gets one of them.
+    members = learned.apply_learned(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(
+        Role.ZOOKEEPER
+    )
     servers = {host.zookeeper_id or 0: host.address for host in members}
 
     if max(servers, default=0) > HIGHEST_ID:

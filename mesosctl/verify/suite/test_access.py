@@ -22,7 +22,7 @@ from mesosctl.model import NODE_KEY, SCRIPTS_SSH_CONFIG, Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.support.addresses import is_loopback
 from mesosctl.support.text import host_list, list_some
-from mesosctl.tasks.common import is_named_after_foreign_address
+from mesosctl.tasks.common import is_named_after_ssh_only_address
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.host_names import resolve_node_names
@@ -194,7 +194,7 @@ def test_names(host: Host, node: Node, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
     # A host may be named after an address outside the cluster's network, such as a public IP address that only mesosctl
     # uses for SSH. The other hosts never use such a name, so it need not resolve.
-    named_hosts = [other for other in cluster.hosts if not is_named_after_foreign_address(other)]
+    named_hosts = [other for other in cluster.hosts if not is_named_after_ssh_only_address(other)]
     for other, resolved in resolve_node_names(host, named_hosts):
         # Debian gives a host's own name a loopback address.
         is_itself = other.name == node.name and any(map(is_loopback, resolved))

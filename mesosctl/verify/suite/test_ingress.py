@@ -63,6 +63,6 @@ def test_urls_lead_to_their_tasks(host: Host) -> None:
     # The probe is a shell program that sends the ingress a request for each host name that it serves. `host` would only
     # label the results, so it is left empty.
     output = host.run("sh -c %s", probe_clients.build_urls_program()).stdout
-    probes = probe_clients.read_urls(host="", printed=output)
+    probes = probe_clients.parse_url_results(host="", printed=output)
     failures = [probe.failure for probe in probes if probe.failure]
     assert not failures, list_some(failures, "URLs")

@@ -141,7 +141,7 @@ def test_alertmanager_needs_its_own_login(host: Host, cluster: Cluster) -> None:
         assert status == 401, f"it answers with status {status}"
 
 
-@check(Role.MONITORING, when=lambda cluster: sends_alerts(cluster) and access.gossips(cluster))
+@check(Role.MONITORING, when=lambda cluster: sends_alerts(cluster) and access.uses_gossip(cluster))
 def test_alertmanagers_know_each_other(host: Host, cluster: Cluster) -> None:
     """The Alertmanagers know each other, so that an alert arrives once"""
     # `build_request` returns a shell command that logs in to Alertmanager, and prints the raw HTTP response.

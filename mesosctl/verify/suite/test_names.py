@@ -16,7 +16,7 @@ from testinfra.host import Host
 
 from mesosctl.inspection import probe_clients
 from mesosctl.model import Cluster, Role
-from mesosctl.shared.marathon_model.names_trouble import may_lack_marathon, parse_findings
+from mesosctl.shared.marathon_model.names_trouble import may_be_waiting_for_marathon, parse_findings
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import assert_restarts_on_exit, assert_running, assert_starts_at_boot
 
@@ -34,7 +34,7 @@ def _read_reported_problems(host: Host) -> str:
     """
     for _ in range(10):
         problems = parse_findings(json.loads(host.file("/run/mesos-names/status.json").content_string))
-        if not (problems and may_lack_marathon(problems[0].code)):
+        if not (problems and may_be_waiting_for_marathon(problems[0].code)):
             break
         time.sleep(0.5)
     return "; ".join(problem.message for problem in problems)
@@ -70,7 +70,7 @@ def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
     # The probe is a shell program that prints one result for each kind of client, such as a command task or a
     # container. `host` would only label the results, so it is left empty.
     output = host.run("sh -c %s", probe_clients.build_names_program(cluster)).stdout
-    probes = probe_clients.read_names(host="", printed=output)
+    probes = probe_clients.parse_name_results(host="", printed=output)
     assert probes, "the probe has ended without a result"
     failures = [probe.failure for probe in probes if probe.failure]
     assert not failures, "; ".join(failures)

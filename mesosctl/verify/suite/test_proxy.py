@@ -136,7 +136,9 @@ def assert_not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -
     are correct and `mesosctl plan` shows nothing to change.
     """
     answer = run_query_program(host, proxy_overrides.build_program(cluster, node, with_environments=name == "profile"))
-    overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
+    overrides = [
+        override for override in proxy_overrides.parse_overrides(cluster.proxy, answer) if override.tool == name
+    ]
     if overrides:
         raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
 
@@ -170,7 +172,7 @@ def test_agent_proxy(host: Host, cluster: Cluster) -> None:
         reveal_password(cluster.proxy.password)
 
     # Read the proxy variables from the environment of the agent's process.
-    running = proxy_processes.read(run_query_program(host, proxy_processes.build_program()))
+    running = proxy_processes.parse_agent_proxy(run_query_program(host, proxy_processes.build_program()))
     if running is None:
         pytest.skip("the agent is not running")
     if deviations := list(proxy_processes.describe_deviations(cluster, running)):

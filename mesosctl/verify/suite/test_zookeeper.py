@@ -80,9 +80,9 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     # A standalone server needs no list of members.
     if len(members) == 1 and not listed:
         return
-    # An inventory that lists its hosts by role (`has_lists`) declares no server ids, so we do not know which ids to
-    # expect. Compare only the addresses and ports.
-    if cluster.origins.has_lists:
+    # An inventory that lists its hosts by role (`has_role_lists`) declares no server ids, so we do not know which ids
+    # to expect. Compare only the addresses and ports.
+    if cluster.origins.has_role_lists:
         assert sorted(listed.values()) == sorted(expected.values()), f"it lists {listed}"
     else:
         assert listed == expected, f"it lists {listed}"
@@ -118,11 +118,11 @@ def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     """myid is the host's persistent id"""
     myid = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
-    if not cluster.origins.has_lists:
+    if not cluster.origins.has_role_lists:
         assert myid == str(node.zookeeper_id), f"it is {myid}"
         return
 
-    # An inventory that lists its hosts by role (`has_lists`) declares no ids. `myid` must then match the id that
+    # An inventory that lists its hosts by role (`has_role_lists`) declares no ids. `myid` must then match the id that
     # zoo.cfg gives this host.
     assert myid.isdecimal(), f"it is {myid}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.authorization import Acls
-from mesosctl.runtime.http.authentication import Access, Authentication, basic_header
+from mesosctl.runtime.http.authentication import Authentication, Realm, basic_header
 from mesosctl.runtime.http.logins import Logins
 from mesosctl.runtime.protocol.basics import Credential
 
@@ -14,4 +14,4 @@ OPS, GUEST = (basic_header(Credential(principal=name, secret="s")) for name in (
 
 def asked(lists: Acls | None = None) -> Authentication:
     logins = Logins(None, {"ops": ("s",), "guest": ("s",)})
-    return Authentication("agent", "/slave(1)", {Access.READ, Access.WRITE, Access.EXECUTOR}, logins, lists, TOKENS)
+    return Authentication("agent", "/slave(1)", {Realm.READ, Realm.WRITE, Realm.EXECUTOR}, logins, lists, TOKENS)

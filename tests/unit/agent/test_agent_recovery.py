@@ -24,7 +24,7 @@ from mesosctl.runtime.agent.capacity import find_shortfalls
 from mesosctl.runtime.agent.checkpoint import LATEST, META
 from mesosctl.runtime.agent.journal import Journal, replay_journal
 from mesosctl.runtime.agent.master_link import MasterLink
-from mesosctl.runtime.agent.program import connect
+from mesosctl.runtime.agent.program import connect_after_recovery
 from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, read_checkpoints, take_over
 from mesosctl.runtime.agent.recovery.compatibility import find_incompatibility
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
@@ -596,7 +596,7 @@ def test_masters_wait_while_executors_come_back(tmp_path: Path) -> None:
 
     async def scenario() -> None:
         link = Link()
-        connecting = asyncio.create_task(connect(second.agent, cast(MasterLink, link)))
+        connecting = asyncio.create_task(connect_after_recovery(second.agent, cast(MasterLink, link)))
         second.clock.advance(1.5)
         for _ in range(10):
             await asyncio.sleep(0)

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime.agent.containerizer import memory_protection
-from mesosctl.runtime.agent.containerizer.base import MB, Holding
+from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import CpuIsolator, MemoryIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, Hierarchy, parse_hierarchies
 from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.process.control_groups import read_memory_statistics
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
-HELD = Holding(cpus=0.5, memory=64 * MB, disk=0)
+HELD = AllocatedResources(cpus=0.5, memory=64 * MB, disk=0)
 
 
 def groups(tmp_path: Path, version: int) -> ContainerGroups:
@@ -60,12 +60,12 @@ def test_two_agents_share_no_group(tmp_path: Path) -> None:
         (HELD, True, 1, {"cpu.shares": "512", "cpu.cfs_period_us": "100000", "cpu.cfs_quota_us": "50000"}),
         (HELD, False, 2, {"cpu.weight": "50", "cpu.max": "max 100000"}),
         (HELD, True, 2, {"cpu.weight": "50", "cpu.max": "50000 100000"}),
-        (Holding(0.001, 0, 0, cpus_limit=2.0), False, 2, {"cpu.weight": "1", "cpu.max": "200000 100000"}),
-        (Holding(0.001, 0, 0, cpus_limit=math.inf), True, 1, {"cpu.shares": "2"}),
+        (AllocatedResources(0.001, 0, 0, cpus_limit=2.0), False, 2, {"cpu.weight": "1", "cpu.max": "200000 100000"}),
+        (AllocatedResources(0.001, 0, 0, cpus_limit=math.inf), True, 1, {"cpu.shares": "2"}),
     ],
 )
 def test_cpus_are_written_to_the_files_of_the_cgroup(
-    tmp_path: Path, held: Holding, enable_cfs: bool, version: int, expected: dict[str, str]
+    tmp_path: Path, held: AllocatedResources, enable_cfs: bool, version: int, expected: dict[str, str]
 ) -> None:
     made = groups(tmp_path, version)
     CpuIsolator(made, enable_cfs=enable_cfs).update("c", held)
@@ -77,13 +77,13 @@ def test_cpus_are_written_to_the_files_of_the_cgroup(
     [
         (HELD, 1, {"memory.limit_in_bytes": 64 * MB, "memory.soft_limit_in_bytes": 64 * MB}),
         (HELD, 2, {"memory.max": 64 * MB}),
-        (Holding(1, 1, 0), 2, {"memory.max": 32 * MB}),
-        (Holding(1, 64 * MB, 0, memory_limit=128 * MB), 2, {"memory.max": 128 * MB}),
-        (Holding(1, 64 * MB, 0, memory_limit=math.inf), 2, {"memory.max": "max"}),
+        (AllocatedResources(1, 1, 0), 2, {"memory.max": 32 * MB}),
+        (AllocatedResources(1, 64 * MB, 0, memory_limit=128 * MB), 2, {"memory.max": 128 * MB}),
+        (AllocatedResources(1, 64 * MB, 0, memory_limit=math.inf), 2, {"memory.max": "max"}),
     ],
 )
 def test_memory_is_written_to_the_files_of_the_cgroup(
-    tmp_path: Path, held: Holding, version: int, expected: dict[str, object]
+    tmp_path: Path, held: AllocatedResources, version: int, expected: dict[str, object]
 ) -> None:
     made = groups(tmp_path, version)
     MemoryIsolator(made).update("c", held)
@@ -95,7 +95,7 @@ def test_a_memory_limit_grows_but_never_shrinks(tmp_path: Path) -> None:
     made = groups(tmp_path, 2)
     isolator = MemoryIsolator(made)
     for megabytes, expected in ((64, 64), (128, 128), (64, 128)):
-        isolator.update("c", Holding(1, megabytes * MB, 0))
+        isolator.update("c", AllocatedResources(1, megabytes * MB, 0))
         assert int(made.read("c", "memory.max")) == expected * MB
 
 
@@ -145,13 +145,13 @@ def test_a_container_that_started_without_a_weight_gets_none(tmp_path: Path, ver
 @pytest.mark.parametrize(
     ("held", "weight", "quota"),
     [
-        (Holding(0.2, 0, 0, cpus_limit=0.2, executor_cpus=0.1), "10", "10000"),
-        (Holding(1.1, 0, 0, cpus_limit=math.inf, executor_cpus=0.1), "100", "max"),
-        (Holding(0.1, 0, 0, executor_cpus=0.1), "10", "max"),
+        (AllocatedResources(0.2, 0, 0, cpus_limit=0.2, executor_cpus=0.1), "10", "10000"),
+        (AllocatedResources(1.1, 0, 0, cpus_limit=math.inf, executor_cpus=0.1), "100", "max"),
+        (AllocatedResources(0.1, 0, 0, executor_cpus=0.1), "10", "max"),
     ],
 )
 def test_beside_containers_a_command_has_only_its_own_cpus(
-    tmp_path: Path, held: Holding, weight: str, quota: str
+    tmp_path: Path, held: AllocatedResources, weight: str, quota: str
 ) -> None:
     made = sliced(tmp_path, 2, "cpu")
     made.create("c")
@@ -160,7 +160,7 @@ def test_beside_containers_a_command_has_only_its_own_cpus(
 
 
 def test_an_agent_that_stops_leaves_executors_enough_cpu_to_reconnect(tmp_path: Path) -> None:
-    made, tiny = sliced(tmp_path, 2, "cpu"), Holding(0.11, 0, 0, cpus_limit=0.11, executor_cpus=0.1)
+    made, tiny = sliced(tmp_path, 2, "cpu"), AllocatedResources(0.11, 0, 0, cpus_limit=0.11, executor_cpus=0.1)
     made.create("c")
     isolator = CpuIsolator(made, enable_cfs=False)
     isolator.update("c", tiny)
@@ -185,7 +185,7 @@ def test_a_container_keeps_the_rule_for_swap_that_it_started_with(
     MemoryIsolator(made, limit_swap=is_limited).update("c", HELD)
     assert made.read("c", file) == (str(factor * 64 * MB) if is_limited else unlimited)
 
-    MemoryIsolator(made, limit_swap=not is_limited).set_limits("c", Holding(1, 128 * MB, 0), first=False)
+    MemoryIsolator(made, limit_swap=not is_limited).set_limits("c", AllocatedResources(1, 128 * MB, 0), first=False)
     assert made.read("c", file) == (str(factor * 128 * MB) if is_limited else unlimited)
 
 
@@ -205,7 +205,7 @@ def test_the_memory_protection_of_an_earlier_release_is_removed_from_our_groups_
         tmp_path.joinpath(group, "memory.low").write_text("4096\n")
     monkeypatch.setattr(memory_protection, "find_host_hierarchies", lambda below: {"memory": Hierarchy(tmp_path, 2)})
     monkeypatch.setattr(memory_protection, "UNITS", tmp_path)
-    monkeypatch.setattr(memory_protection, "_tell_systemd", told.append)
+    monkeypatch.setattr(memory_protection, "_clear_systemd_property", told.append)
 
     for _ in range(2):
         memory_protection.unprotect_own_groups(str(tmp_path), "mesos", "/work")

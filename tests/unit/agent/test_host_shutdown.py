@@ -57,12 +57,12 @@ def test_the_end_of_a_task_names_the_shutdown(ending: TaskState) -> None:
     bench.update("a", ending)
     assert not shutdown.are_tasks_stopped
     bench.exit()
-    assert (shutdown.are_tasks_stopped, shutdown.is_reported) == (True, False)
+    assert (shutdown.are_tasks_stopped, shutdown.are_statuses_acknowledged) == (True, False)
 
     (status,) = bench.acknowledge_all()
     assert (status.state, status.reason) == (TaskState.TASK_KILLED, TaskStatus.Reason.REASON_AGENT_DRAINING)
     assert label_value(status.labels, HOST_SHUTDOWN)
-    assert shutdown.is_reported
+    assert shutdown.are_statuses_acknowledged
 
 
 def test_a_task_that_finishes_by_itself_has_succeeded() -> None:

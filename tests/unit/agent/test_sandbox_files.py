@@ -12,7 +12,7 @@ import pytest
 import mesosctl.runtime
 from mesosctl.runtime.agent.containerizer.login import find_task_login
 from mesosctl.runtime.agent.fetching import _read_last_error_line
-from mesosctl.runtime.agent.sandbox import link_within, open_output
+from mesosctl.runtime.agent.sandbox import create_link_in_sandbox, open_output
 from mesosctl.runtime.http.files import Files
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 
@@ -93,7 +93,7 @@ def test_no_link_is_followed_on_the_way_to_a_nested_sandbox(sandbox: Path, tmp_p
     with pytest.raises(NotADirectoryError):
         open_output(str(sandbox / nested), "stderr", None)
     with pytest.raises(NotADirectoryError):
-        link_within(str(sandbox), sandbox / nested / "data", "/")
+        create_link_in_sandbox(str(sandbox), sandbox / nested / "data", "/")
     assert not list((tmp_path / "host" / nested).iterdir())
 
 

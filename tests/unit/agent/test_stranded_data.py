@@ -56,7 +56,7 @@ class AgentDisk:
         stranded_data.rescue(str(self.work_dir), state)
 
     def launch(self):
-        stranded_data.deliver(str(self.work_dir), [VOLUME])
+        stranded_data.deliver_rescued_data(str(self.work_dir), [VOLUME])
 
     def files(self):
         return {str(path.relative_to(self.volume)): path.read_text() for path in self.volume.rglob("rows")}

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from mesosctl.ansible import components
-from mesosctl.ansible.components import Done, HostComponents, Part, Request
+from mesosctl.ansible.components import AppliedComponents, ApplyOptions, HostComponents, Request
 from mesosctl.ansible.gate import Gate
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.inventory.load import load_inventory
@@ -47,10 +47,10 @@ class PlaybookRun:
             writes=not check,
         )
 
-    def task(self, host: str, names: Sequence[str], part: Part | None = None) -> Done:
+    def task(self, host: str, names: Sequence[str], part: ApplyOptions | None = None) -> AppliedComponents:
         on_host = HostComponents(gate=self.gate, name=host, execute=Mock(), put=Mock())
         mode = Mode(write=self.gate.writes)
-        return on_host.apply(Request(components=names, mode=mode, step_timeout=60, part=part or Part()))
+        return on_host.apply(Request(components=names, mode=mode, step_timeout=60, part=part or ApplyOptions()))
 
 
 @pytest.fixture

@@ -118,10 +118,10 @@ def test_only_the_play_that_changes_nothing_is_for_all_hosts() -> None:
 @pytest.mark.needs(needs.ANSIBLE)
 @pytest.mark.parametrize("role", NAMES)
 def test_a_role_with_turns_refuses_the_free_strategy_in_its_first_task(role: str) -> None:
-    from mesosctl.ansible.action import PRECEDE_ROLLING_RESTART
+    from mesosctl.ansible.action import COMPONENTS_BEFORE_ROLLING_RESTART
 
     first, *others = yaml.safe_load((ROLES / role / "tasks/main.yml").read_text())
-    assert bool(PRECEDE_ROLLING_RESTART.intersection(first["mesosctl_chapters"]["chapters"])) is bool(others)
+    assert bool(COMPONENTS_BEFORE_ROLLING_RESTART.intersection(first["mesosctl_chapters"]["chapters"])) is bool(others)
 
 
 def role_name(role: dict[str, str]) -> str:

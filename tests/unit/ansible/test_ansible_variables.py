@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.ansible.variables import Declared, as_inventory, read_declaration
+from mesosctl.ansible.variables import Declaration, export_inventory, read_declaration
 from mesosctl.errors import InventoryError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
@@ -25,7 +25,7 @@ def _state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
 
 
-def read(settings: object, changes: dict[str, dict[str, Any]] | None = None, host: str = "alpha") -> Declared:
+def read(settings: object, changes: dict[str, dict[str, Any]] | None = None, host: str = "alpha") -> Declaration:
     return read_declaration(settings, GROUPS, HOSTS | (changes or {}), host, Path("/repository"))
 
 
@@ -70,7 +70,7 @@ def test_messages_name_the_variable(settings: object, changes: dict[str, dict[st
 
 def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     settings = {"proxy": {"http": "http://192.0.2.9:3128", "username": "me", "password": "s3cret"}}
-    text = as_inventory(settings, GROUPS, HOSTS, tmp_path, target=tmp_path).text
+    text = export_inventory(settings, GROUPS, HOSTS, tmp_path, target=tmp_path).text
     assert "s3cret" not in text
     (tmp_path / "mesosctl.yaml").write_text(text)
     monkeypatch.setenv("MESOSCTL_PROXY_PASSWORD", "s3cret")
@@ -83,7 +83,7 @@ def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.Mo
 def test_the_edition_of_the_defaults_applies_and_is_exported(tmp_path: Path) -> None:
     assert read({}).cluster.vault is None
     (tmp_path / "mesosctl.yaml").write_text(
-        as_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path, target=tmp_path).text
+        export_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path, target=tmp_path).text
     )
     for cluster in (read({"defaults": 1}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
         assert cluster.vault

@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from mesosctl.ansible import portable
-from mesosctl.ansible.variables import Exported, as_inventory, read_declaration
+from mesosctl.ansible.variables import ExportedInventory, export_inventory, read_declaration
 from mesosctl.errors import InventoryError, RefusedError
-from mesosctl.inventory.exported import require_lost_hosts
+from mesosctl.inventory.exported import refuse_dropping_lost_hosts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.settings.references import list_secret_texts
@@ -36,11 +36,11 @@ def hosts(alpha: dict[str, Any] | None = None, beta: dict[str, Any] | None = Non
     }
 
 
-def export(settings: object, variables: dict[str, Any], configured: dict[str, str] = OPS) -> Exported:
-    return as_inventory(settings, GROUPS, variables, Path.cwd(), target=Path.cwd(), configured=configured)
+def export(settings: object, variables: dict[str, Any], configured: dict[str, str] = OPS) -> ExportedInventory:
+    return export_inventory(settings, GROUPS, variables, Path.cwd(), target=Path.cwd(), configured=configured)
 
 
-def load(exported: Exported) -> Cluster:
+def load(exported: ExportedInventory) -> Cluster:
     Path("mesosctl.yaml").write_text(exported.text)
     return load_inventory(Path("mesosctl.yaml"))
 
@@ -139,7 +139,7 @@ def test_invalid_settings_are_not_exported() -> None:
 
 def test_relative_paths_lead_to_the_same_files(tmp_path: Path) -> None:
     settings = {"ssh": {"key": "keys/id", "passphrase": "file:phrase", "config": "~/config"}}
-    exported = as_inventory(settings, GROUPS, hosts(), tmp_path / "production", target=tmp_path)
+    exported = export_inventory(settings, GROUPS, hosts(), tmp_path / "production", target=tmp_path)
 
     expected = {"key": "production/keys/id", "passphrase": "file:production/phrase", "config": "~/config"}
     assert yaml.safe_load(exported.text)["ssh"] == expected
@@ -150,6 +150,6 @@ def test_a_new_export_does_not_drop_lost_hosts() -> None:
     without, with_lost = (export(settings, hosts()).text for settings in ({}, {"lost_hosts": ["192.0.2.9"]}))
 
     for present in ("", without, with_lost):
-        require_lost_hosts(path, present, with_lost)
+        refuse_dropping_lost_hosts(path, present, with_lost)
     with pytest.raises(RefusedError, match=r"192\.0\.2\.9 in lost_hosts"):
-        require_lost_hosts(path, with_lost, without)
+        refuse_dropping_lost_hosts(path, with_lost, without)

@@ -13,7 +13,7 @@ import yaml
 
 from mesosctl import tasks
 from mesosctl.ansible import masters
-from mesosctl.ansible.components import Part
+from mesosctl.ansible.components import ApplyOptions
 from mesosctl.ansible.memory import RunMemory
 from mesosctl.ansible.variables import SETTINGS
 from mesosctl.errors import MesosctlError
@@ -213,7 +213,7 @@ def test_a_new_agent_is_not_started_while_a_master_would_refuse_it(refusing, sta
     monkeypatch.setattr(masters, "find_masters_without_login", lambda context, agent: refusing)
     run = playbook(limit=["a1"])
 
-    run.task("a1", ["mesos_agent_service"], Part(start=True))
+    run.task("a1", ["mesos_agent_service"], ApplyOptions(start=True))
 
     [service] = [item for item in hosts["a1"].resources.values() if isinstance(item, Service)]
     assert service.start is starts
@@ -234,13 +234,13 @@ def test_a_handler_requests_the_restart_of_its_service_in_the_order_of_its_stage
     [handler] = yaml.safe_load((ROLES / role / "handlers/main.yml").read_text())
     names, stage = handler["vars"]["common_chapters"], tasks.get_stage(handler["vars"]["common_stage"])
 
-    playbook().task(host, names, Part(shared=handler["vars"].get("common_shared"), requests_restart=True))
+    playbook().task(host, names, ApplyOptions(shared=handler["vars"].get("common_shared"), requests_restart=True))
 
     assert [request.notify for request in hosts[host].resources.values()] == [(service,)]
     assert set(names) <= set(stage.components)
 
 
-@pytest.mark.parametrize("head", [exported.HEAD, ""])
+@pytest.mark.parametrize("head", [exported.EXPORT_HEADER, ""])
 def test_a_command_says_what_to_repeat_in_ansibles_variables(head, hosts, cli):
     INVENTORY.write_text(head + INVENTORY.read_text())
 

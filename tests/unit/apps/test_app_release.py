@@ -25,9 +25,9 @@ from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelec
 from mesosctl.inspection.apps.diff import diff_update, format_old_and_new
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
-from mesosctl.inspection.apps.kept_volumes import with_volumes_of_rollbacks
+from mesosctl.inspection.apps.kept_volumes import add_kept_volumes_to_file
 from mesosctl.inspection.apps.logs import TaskLogs
-from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.lookup import find_app_or_pod
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.operations.apps import tracking
 from mesosctl.operations.apps.admission import list_data_risks
@@ -192,7 +192,7 @@ class TestJudgement:
         url = {"url": "https://web/", "portIndex": 0, "state": state, "reason": reason}
         symptom = {"kind": "not-served", "reason": "https://web/", "seconds": 60}
         scene = app(task(), diagnosis=diagnosis(urls=[url], symptoms=[symptom]))
-        judgement = Judgement({}, 15, known_unserved=["/web"] if is_known else [])
+        judgement = Judgement({}, 15, apps_with_unserved_urls=["/web"] if is_known else [])
         with pytest.raises(ReleaseFailed, match="/web is not served") if fails else nullcontext():
             judgement.check(Snapshot(build_states([answered(scene)])))
 
@@ -249,7 +249,7 @@ class TestOlderMarathons:
 )
 def test_an_unknown_id_gets_a_suggestion(name: str, fix: str) -> None:
     with pytest.raises(NotFound) as raised:
-        find(connected(Stored(*map(shown, ("/git/web", "/git/db", "/lab/jupyter")))), name)
+        find_app_or_pod(connected(Stored(*map(shown, ("/git/web", "/git/db", "/lab/jupyter")))), name)
     assert raised.value.fix == fix
 
 
@@ -305,7 +305,7 @@ class TestFileFromBeforeAFailedRelease:
 
     def test_less_than_before_the_release_is_still_refused(self) -> None:
         present = parse_app(self.PRESENT)
-        smaller = parse_app(with_volumes_of_rollbacks(database({"/a": 9}), self.PRESENT))
+        smaller = parse_app(add_kept_volumes_to_file(database({"/a": 9}), self.PRESENT))
         (violation,) = volume_violations(present, smaller, defined_sizes(present))
         assert "cannot shrink" in violation.message
 

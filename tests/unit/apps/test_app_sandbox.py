@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from mesosctl.clients import endpoints
-from mesosctl.clients.sandbox import CHUNK, Agents, SandboxError, Tail
+from mesosctl.clients.sandbox import CHUNK_BYTES, Agents, SandboxError, Tail
 from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
@@ -49,7 +49,7 @@ class Agent:
 
 class TestTail:
     @pytest.mark.parametrize("count", [1, 3, 5000])
-    @pytest.mark.parametrize("text", ["a\nb\nc\nd\n", "".join(f"línea {n}\n" for n in range(2 * CHUNK // 9))])
+    @pytest.mark.parametrize("text", ["a\nb\nc\nd\n", "".join(f"línea {n}\n" for n in range(2 * CHUNK_BYTES // 9))])
     def test_the_last_lines(self, text: str, count: int) -> None:
         agent = Agent()
         agent.files["/box/stdout"] = text.encode()

@@ -28,13 +28,13 @@ def test_a_release_waits_for_ports_that_were_open_or_have_a_vip(before, after, a
     required = RequiredPorts(SimpleNamespace(ports=lambda id: next(answers)))
     required.record_open_ports(["/web"])
     app = SimpleNamespace(id="/web", ready=True, addresses=("a1:31000",))
-    assert [port.index for port in required.list_awaited(app)] == awaited
+    assert [port.index for port in required.list_awaited_ports(app)] == awaited
 
 
 def test_a_first_release_waits_for_the_port_that_the_user_has_named():
     required = RequiredPorts(SimpleNamespace(ports=lambda id: [AppPort(index=0, container_port=3000, **CLOSED)]))
     app = SimpleNamespace(id="/web", ready=True, addresses=("a1:31000",))
-    assert required.list_awaited(app) == []
+    assert required.list_awaited_ports(app) == []
 
-    required.demand("/web", 3000)
-    assert [port.container_port for port in required.list_awaited(app)] == [3000]
+    required.require_port("/web", 3000)
+    assert [port.container_port for port in required.list_awaited_ports(app)] == [3000]

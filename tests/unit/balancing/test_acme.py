@@ -63,7 +63,7 @@ class Host:
         """The names that it orders that much later."""
 
         async def turn():
-            self.renewal.select(names, self.settings.acme)
+            self.renewal.select_names(names, self.settings.acme)
             self.renewal.start_orders(self.settings)
             await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()}, return_exceptions=True)
 
@@ -126,7 +126,7 @@ def test_a_damaged_record_is_not_served_and_is_replaced(host, content):
     host.after(0)
     (host.settings.acme_dir / f"{SHOP}.json").write_text(content)
     host.restart()
-    assert host.renewal.select([SHOP], host.settings.acme) == {}
+    assert host.renewal.select_names([SHOP], host.settings.acme) == {}
     assert host.after(0) == [SHOP]
 
 
@@ -139,11 +139,11 @@ def test_failing_names_do_not_keep_a_new_one_waiting(host):
 
 def test_the_old_certificate_is_served_until_another_server_has_issued_one(host):
     host.after(0)
-    before = host.renewal.select([SHOP], host.settings.acme)
+    before = host.renewal.select_names([SHOP], host.settings.acme)
     host.configure(directory="https://127.0.0.1:2/dir")
     host.errors[SHOP] = OrderError("unreachable", "refused")
     assert host.after(0) == [SHOP]
-    assert host.renewal.select([SHOP], host.settings.acme) == before != {}
+    assert host.renewal.select_names([SHOP], host.settings.acme) == before != {}
     host.configure(directory=DIRECTORY)
     assert host.after(HOUR) == []
     assert host.renewal.make_status()[0]["failure"] == ""

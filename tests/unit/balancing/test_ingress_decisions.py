@@ -13,7 +13,7 @@ import pytest
 from mesosctl.runtime import balancing
 from mesosctl.runtime.balancing.slots import build_slot_commands
 from mesosctl.runtime.ingress.configuration import ProxyContext, render
-from mesosctl.runtime.ingress.feed import FedRoutes
+from mesosctl.runtime.ingress.feed import MarathonRoutes
 from mesosctl.runtime.ingress.findings import IngressFindings
 from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.proofs import list_served_names
@@ -211,11 +211,11 @@ def test_the_work_of_the_ingress_grows_no_faster_than_the_apps() -> None:
 
     def work(apps: int) -> tuple[int, int, int]:
         """For one replaced task: function calls, lines of the configuration, and commands."""
-        old = planner.make_plan(settings, FedRoutes(routes_of(apps), {}, {}), None)
-        fed, counts = FedRoutes(routes_of(apps, first_port=32000), {}, {}), []
+        old = planner.make_plan(settings, MarathonRoutes(routes_of(apps), {}, {}), None)
+        from_marathon, counts = MarathonRoutes(routes_of(apps, first_port=32000), {}, {}), []
 
         def update() -> None:
-            plan = planner.make_plan(settings, fed, old)
+            plan = planner.make_plan(settings, from_marathon, old)
             assert plan.layout == old.layout, "it needs no reload"
             list_served_names(plan, "token")
             findings.make_report(plan, IngressIdentity(name="h1", address="h1"), "", {})

@@ -10,7 +10,7 @@ import pytest
 
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
-from mesosctl.runtime.docker.create import ContainerPlace, create_request
+from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
 from mesosctl.runtime.marathon.api.names import NameTable
 from mesosctl.runtime.names import records, resolv_conf, routing
 from mesosctl.runtime.names.feed import NameFeed
@@ -233,8 +233,8 @@ def test_a_containers_own_settings_take_precedence(network, parameters, file, dn
     docker = {"image": "i", "network": network, "parameters": [{"key": k, "value": v} for k, v in parameters.items()]}
     container = decode(ContainerInfo, json.dumps({"type": "DOCKER", "docker": docker}).encode())
     resolver = ContainerResolver("/host", "/bridge", ("198.19.240.1",))
-    place = ContainerPlace("", "c", "/s", "/m", "/w", 1, 32, resolver=resolver)
-    host = create_request(place, container, CommandInfo(value="true"))["HostConfig"]
+    place = ContainerSettings("", "c", "/s", "/m", "/w", 1, 32, resolver=resolver)
+    host = build_create_request(place, container, CommandInfo(value="true"))["HostConfig"]
     assert [bind.split(":")[0] for bind in host["Binds"] if "resolv.conf" in bind] == ([file] if file else [])
     assert host.get("Dns") == dns
 

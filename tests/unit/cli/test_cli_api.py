@@ -30,7 +30,7 @@ def test_path_and_body_tell_the_server_and_whether_it_changes(
     path: str, body: bytes | None, server: str, changes: bool
 ) -> None:
     call = build_api_call(path, None, body, ())
-    assert (call.server, call.changes) == (server, changes)
+    assert (call.server, call.may_change_cluster) == (server, changes)
 
 
 def test_a_header_replaces_the_guessed_one() -> None:

@@ -20,7 +20,7 @@ from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.output.summary import choose_exit_code
 from mesosctl.cli.screen import text_hidden_by
 from mesosctl.errors import ExitCode
-from mesosctl.model.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
+from mesosctl.model.report import HostFailure, HostReport, Report, Result, SilentListener, StageResult, Status
 from mesosctl.resources.effects import parse_effects
 from mesosctl.resources.types import File, Packages, Resource, Service
 from mesosctl.support.text import host_list
@@ -143,7 +143,7 @@ class TestDocument:
 
     def test_progress_stays_off_standard_output(self) -> None:
         with text_hidden_by("json"), watch("x", ["h1"], [], RunOptions(output="json"), quiet=False) as listener:
-            assert isinstance(listener, Silent)
+            assert isinstance(listener, SilentListener)
 
 
 @pytest.mark.parametrize(

@@ -257,7 +257,7 @@ def test_a_dry_run_of_check_repairs_nothing(cli, writes, monkeypatch):
 def test_a_dry_run_of_lab_only_looks(words, cli, monkeypatch):
     present = Mock(spec=["name", "host", "cuts"])  # any other method fails
     present.configure_mock(name="lab", **{"host.return_value.name": "h1", "cuts.return_value": {"h1": ["h2"]}})
-    monkeypatch.setattr(lab, "labs", lambda: [present])
+    monkeypatch.setattr(lab, "list_labs", lambda: [present])
     monkeypatch.setattr(lab, "find", lambda name: present)
     for name in ("up", "down", "load"):
         monkeypatch.setattr(lab, name, Mock(side_effect=AssertionError(name)))

@@ -108,7 +108,7 @@ def test_installed_and_silent_hosts_do_not_keep_a_running_cluster_from_being_rep
 
 def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(mesosctl, hosts, monkeypatch):
     monkeypatch.setattr(agent_logins, "find_masters_to_update", lambda context: [context.cluster.host("m1")])
-    monkeypatch.setattr(agent_logins.shared_login, "knows_logins", lambda facts: True)
+    monkeypatch.setattr(agent_logins.shared_login, "accepts_per_agent_credentials", lambda facts: True)
     monkeypatch.setattr(
         safety_checks, "run_checks", lambda *_, **__: [Problem("danger", ("a1",), "data is lost", "do not")]
     )

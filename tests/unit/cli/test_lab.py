@@ -302,7 +302,7 @@ def test_list_shows_the_release(
     made = lab.Lab(
         name="x", image="plain", hosts=(host,), docker=DockerEngine(), state=LabState(tmp_path), release="trixie"
     )
-    monkeypatch.setattr(lab, "labs", lambda: [made])
+    monkeypatch.setattr(lab, "list_labs", lambda: [made])
     for arguments in ([], ["--output", "json"]):
         with pytest.raises(SystemExit):
             cli.main(["lab", "list", *arguments])
@@ -312,7 +312,7 @@ def test_list_shows_the_release(
 
 
 def test_list_without_labs_is_valid_json(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr(lab, "labs", list)
+    monkeypatch.setattr(lab, "list_labs", list)
     with pytest.raises(SystemExit):
         cli.main(["lab", "list", "--output", "json"])
     assert json.loads(capsys.readouterr().out) == []

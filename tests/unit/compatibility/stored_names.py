@@ -48,7 +48,7 @@ ROOTS: dict[str, Any] = {
     f"marathon:{records.JOB_STATE}": JobState,
     f"marathon:{records.JOBS_CURRENT}": bool,
     f"agent:{trash.TRASH}/": trash.TrashRecord,
-    f"agent:{volume_keeper.CREATED}": dict[str, float],
+    f"agent:{volume_keeper.CREATION_TIMES_FILE}": dict[str, float],
     f"agent:{evictions.EVICTED}": list[evictions.Eviction],
     f"agent:{image_pruning.RECORD_FILE}": image_pruning.PullRecord,
     f"checkpoint:{checkpoint.BOOT_ID}": str,

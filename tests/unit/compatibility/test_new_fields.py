@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade import features
-from mesosctl.operations.upgrade.new_fields import find_casualties, find_unfinished_changes
+from mesosctl.operations.upgrade.new_fields import find_affected_apps, find_unfinished_changes
 from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests.unit.compatibility.stored_names import outline
 
@@ -29,7 +29,7 @@ def test_a_rollback_names_who_uses_a_new_field() -> None:
     assert [
         field
         for field, user in USERS.items()
-        if not find_casualties(user, lacks=features.list_names(), keeps_names=True)
+        if not find_affected_apps(user, lacks=features.list_names(), keeps_names=True)
     ] == []
 
 
@@ -42,7 +42,7 @@ def test_a_rollback_names_who_uses_a_new_field() -> None:
     ],
 )
 def test_a_rollback_to_0_4_names_who_gives_a_check_a_host(user: Listing) -> None:
-    assert [group.ids for group in find_casualties(user, lacks={"hostnames"}, keeps_names=True)] == [["/a"]]
+    assert [group.ids for group in find_affected_apps(user, lacks={"hostnames"}, keeps_names=True)] == [["/a"]]
 
 
 def test_a_rollback_names_who_is_still_growing() -> None:

@@ -113,7 +113,9 @@ def test_the_ingress_keeps_its_certificates(host):
     record = msgspec.json.decode(stored, type=CertificateRecord)
     assert_nothing_lost(stored, record)
     renewal = CertificateRenewal(folder, None, asyncio.Event())
-    assert renewal.select(["shop.example"], AcmeSettings(directory=record.directory)) == {"shop.example": record.chain}
+    assert renewal.select_names(["shop.example"], AcmeSettings(directory=record.directory)) == {
+        "shop.example": record.chain
+    }
 
 
 def test_the_names_and_the_addresses_of_vips_stay(host):

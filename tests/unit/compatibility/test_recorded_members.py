@@ -72,7 +72,7 @@ def test_the_control_machine_has_the_servers_record_and_what_was_learned(site: P
     findings = learned.read(state)
     assert findings == copy.learned
     assert findings.zookeeper.retired == (2,)
-    assert not recorded.lost(json.loads(state.learned.read_text()), json.loads(learned.as_text(findings)))
+    assert not recorded.lost(json.loads(state.learned.read_text()), json.loads(learned.format_learned(findings)))
 
 
 def test_the_inventory_is_completed_with_what_was_learned(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:

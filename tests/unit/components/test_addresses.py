@@ -203,7 +203,7 @@ def test_only_a_cluster_of_one_host_uses_loopback(listing):
     assert addresses(alone) == ["127.0.0.1"]
     assert not list(check_addresses(alone, facts))
 
-    grown = learned.apply_to(listing("localhost", AGENT), alone.origins.learned)
+    grown = learned.apply_learned(listing("localhost", AGENT), alone.origins.learned)
     assert addresses(surveyed(grown, host(MASTER), host(AGENT))[0]) == [MASTER, AGENT]
 
 
@@ -232,7 +232,7 @@ def test_commands_without_a_survey_have_the_addresses_of_the_last_one(listing):
     cluster, _ = surveyed(listing("prod-m", "203.0.113.5"), host(MASTER), host(AGENT))
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
-        write_private(state.learned, learned.as_text(cluster.origins.learned))
+        write_private(state.learned, learned.format_learned(cluster.origins.learned))
 
     assert addresses(listing("prod-m", "203.0.113.5")) == [MASTER, AGENT]
 
@@ -321,7 +321,7 @@ class TestClusterOfAnEarlierRelease:
 class TestAgentAtANewAddress:
     NEW = "10.0.0.22"
 
-    def judged(self, listing, entry, flags=None, **of_mesos):
+    def changes_to_validate(self, listing, entry, flags=None, **of_mesos):
         flags = flags or {"hostname": AGENT, "ip": AGENT}
         moved = installed(host(self.NEW), AGENT, agent=flags, registered_as=AGENT, **of_mesos)
         cluster, facts = surveyed(listing(MASTER, entry), host(MASTER), moved)
@@ -331,18 +331,18 @@ class TestAgentAtANewAddress:
         return fate, [refusal for refusal in agents.find_refusals(cluster, facts) if refusal.id in moves]
 
     def test_it_gets_a_new_id_if_it_is_empty(self, listing):
-        assert self.judged(listing, self.NEW) == (Fate.RENEWED, [])
+        assert self.changes_to_validate(listing, self.NEW) == (Fate.RENEWED, [])
 
     def test_it_also_does_if_an_earlier_run_has_left_it_refused_by_the_masters(self, listing):
-        assert self.judged(listing, self.NEW, {"hostname": self.NEW, "ip": self.NEW}) == (Fate.RENEWED, [])
+        assert self.changes_to_validate(listing, self.NEW, {"hostname": self.NEW, "ip": self.NEW}) == (Fate.RENEWED, [])
 
     @pytest.mark.parametrize("holdings", [{"volume_paths": ("/volumes/roles/db/data",)}, {"tasks": ("web.1",)}])
     def test_otherwise_one_refusal_prints_the_line_that_keeps_its_id(self, listing, holdings):
-        _, [refusal] = self.judged(listing, self.NEW, **holdings)
+        _, [refusal] = self.changes_to_validate(listing, self.NEW, **holdings)
         line = refusal.fix.rpartition(" ")[2]
 
         assert line == f"{AGENT}={self.NEW}"
-        assert self.judged(listing, line, **holdings)[0] is Fate.STAYS
+        assert self.changes_to_validate(listing, line, **holdings)[0] is Fate.STAYS
 
     @pytest.mark.parametrize(("kept", "refused"), [((), []), ((AGENT,), ["agent-containers"])])
     def test_it_follows_its_name_unless_its_tasks_could_still_be_saved(self, listing, kept, refused):
@@ -352,4 +352,4 @@ class TestAgentAtANewAddress:
         assert [one.id for one in agents.find_refusals(cluster, facts) if one.id == "agent-containers"] == refused
 
     def test_it_can_then_take_its_new_name(self, listing):
-        assert self.judged(listing, self.NEW, {"hostname": AGENT, "ip": self.NEW}) == (Fate.STAYS, [])
+        assert self.changes_to_validate(listing, self.NEW, {"hostname": AGENT, "ip": self.NEW}) == (Fate.STAYS, [])

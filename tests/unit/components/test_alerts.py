@@ -140,9 +140,9 @@ def test_alertmanager_that_is_missing_or_too_old_is_refused(tmp_path: Path) -> N
     cluster = load(tmp_path, WEBHOOK)
     for facts in (make_typical_facts("redhat"), replace(DEBIAN, os_id="ubuntu", os_version="22.04")):
         assert any(
-            "monitoring.alertmanager" in each.fix for each in programs.refusals(cluster, cluster.hosts[0], facts)
+            "monitoring.alertmanager" in each.fix for each in programs.find_refusals(cluster, cluster.hosts[0], facts)
         )
-    assert not list(programs.refusals(cluster, cluster.hosts[0], replace(DEBIAN, os_version="12")))
+    assert not list(programs.find_refusals(cluster, cluster.hosts[0], replace(DEBIAN, os_version="12")))
 
 
 def test_node_exporter_reports_the_service_of_every_component(tmp_path: Path) -> None:
@@ -196,10 +196,10 @@ def test_monitoring_is_unhealthy_while_alerts_cannot_be_sent(tmp_path, status_li
         'alertmanager_error integration=email[0] msg="Notify attempt failed" err="535 wrong password"',
     ):
         answer.add_line(f"n {line}")
-    state = component.read(answer)
+    state = component.parse_status(answer)
     statuses = [HostStatus(host=name, standings={Role.MONITORING: state}) for name in ("m1", "p1")]
     assert [each.text for each in component.find_delivery_problems(state)] == ([problem] if problem else [])
-    assert component.judge(load(tmp_path, WEBHOOK), statuses).healthy is not bool(problem)
+    assert component.judge_monitoring(load(tmp_path, WEBHOOK), statuses).healthy is not bool(problem)
 
 
 @pytest.mark.parametrize(

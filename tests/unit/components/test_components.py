@@ -103,7 +103,7 @@ class TestComponent:
             assert "/proc belongs to the operating system" in [error.message for error in loaded(**setting).errors], key
 
     def test_rollback_names_it_if_a_release_lacks_it(self, component, cluster):
-        assert bool(component.rollback_loss(cluster)) is (component.role in features.list_names())
+        assert bool(component.describe_rollback_loss(cluster)) is (component.role in features.list_names())
 
     def test_it_has_acceptance_checks(self, component):
         suite = ROOT / "mesosctl" / "verify" / "suite"
@@ -136,7 +136,7 @@ def test_a_login_is_on_its_host_and_known_to_marathon_and_no_user_can_take_it(co
     assert logins.is_reserved(secured, name)
 
 
-@for_all([component for component in COMPONENTS if component.removed_by])
+@for_all([component for component in COMPONENTS if component.removal_modules])
 def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, cluster):
     before = resources(tasks.COMPONENT_NAMES, cluster, cluster.hosts[0])
     paths = frozenset(resource.path for resource in before if isinstance(resource, File | Directory))
@@ -147,7 +147,7 @@ def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, c
         zookeeper=replace(FACTS.zookeeper, ours=True),
     )
     host = replace(cluster.hosts[0], roles=frozenset())
-    removal = resources(component.removed_by, cluster, host, facts)
+    removal = resources(component.removal_modules, cluster, host, facts)
     assert component.service in [resource.name for resource in removal if isinstance(resource, ServiceRemoved)]
     assert unit_path(component) in [resource.path for resource in removal if isinstance(resource, FileReverted)]
 
@@ -193,7 +193,7 @@ class TestAnsibleRole:
 
     def test_it_installs_what_the_service_needs(self, component, cluster):
         modules = self.modules(component)
-        assert {"tools", "identity", *component.removed_by} <= set(modules)
+        assert {"tools", "identity", *component.removal_modules} <= set(modules)
         assert ("mesos_package" in modules) is bool(component.program)
         files = [resource for resource in resources(modules, cluster, cluster.hosts[0]) if isinstance(resource, File)]
         assert unit_path(component) in [file.path for file in files]
@@ -206,4 +206,4 @@ class TestAnsibleRole:
     def test_it_is_removed_by_a_last_play_or_applied_to_every_host(self, component):
         plays = yaml.safe_load((ROOT / "roles" / "site.yml").read_text())
         [play] = [play for play in plays if component.group in [role["role"] for role in play.get("roles", [])]]
-        assert component.removed_by or "groups.mesosctl_members" in play["hosts"]
+        assert component.removal_modules or "groups.mesosctl_members" in play["hosts"]

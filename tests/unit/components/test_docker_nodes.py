@@ -69,7 +69,7 @@ def test_other_nodes_are_written_and_wait_for_the_next_restart(facts, nodes):
 
     assert not restarts_docker(resources)
     assert resources.count(docker_nodes.make_postponement_note()) == 1
-    assert (docker_nodes.reload_systemd("docker") in resources) is (facts.init == "systemd")
+    assert (docker_nodes.make_systemd_reload("docker") in resources) is (facts.init == "systemd")
     for content in written(cluster(nodes), facts).values():
         assert {*nodes, *nodes.values()} <= set(docker_nodes.parse_no_proxy(content))
 
@@ -108,7 +108,7 @@ def test_a_line_that_was_added_by_hand_is_removed_with_a_restart(facts):
 
 def test_a_second_run_announces_and_reloads_nothing(facts):
     resources = planned(cluster(), facts, written(cluster(), facts))
-    assert not {docker_nodes.make_postponement_note(), docker_nodes.reload_systemd("docker")} & set(resources)
+    assert not {docker_nodes.make_postponement_note(), docker_nodes.make_systemd_reload("docker")} & set(resources)
 
 
 def test_a_revert_restarts_docker():
@@ -136,5 +136,5 @@ def test_proxy_show_excuses_only_nodes_that_wait(running, is_written, passes):
     ).items():
         answer.add_line(f"- docker_proxy {path} {base64.b64encode(content.encode()).decode()}")
 
-    settings = proxy_settings.read(cluster(), cluster().host("a1"), answer)
+    settings = proxy_settings.parse_tool_settings(cluster(), cluster().host("a1"), answer)
     assert [setting.as_declared for setting in settings if setting.key == "NoProxy"] == [passes]

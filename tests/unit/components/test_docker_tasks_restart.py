@@ -78,7 +78,7 @@ def watched(monkeypatch, answers, restart):
     monkeypatch.setattr(after, "POLL_SECONDS", 0)
     monkeypatch.setattr(listing, "fetch_in_run", lambda run, hosts: answers.pop(0))
     run = SimpleNamespace(
-        facts={"h1": make_typical_facts("debian")}, is_alive=bool, waiting=lambda host, what: nullcontext()
+        facts={"h1": make_typical_facts("debian")}, is_alive=bool, show_waiting=lambda host, what: nullcontext()
     )
     host = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.AGENT}))
     return docker_tasks.restart_and_wait([host], run, host, restart)

@@ -117,7 +117,7 @@ def test_addresses_are_spelled_as_the_firewall_lists_them() -> None:
     place = ClusterAddress(
         entry="a1.example", ip="FD00:0::3", further_ips=("10.0.0.9", "127.0.1.1"), kind=AddressKind.NAME
     )
-    cluster = learned.apply_to(cluster_of(text), Learned(places=(place,)))
+    cluster = learned.apply_learned(cluster_of(text), Learned(places=(place,)))
     assert rules.list_source_addresses(cluster, cluster.host("a1")) == ["fd00::3"]
 
 

@@ -40,10 +40,10 @@ def loaded(folder: Path, more: str):
 
 
 def test_each_top_level_group_has_a_valid_account_of_its_own() -> None:
-    assert [USERS.default(id) for id in ("/web", "/shop/eu/web")] == ["mesos-task", "mesos-task-shop"]
-    names = {USERS.default(f"/{group}/web") for group in ("a.b", "a-b", "x" * 21, "x" * 22, "x" * 23)}
+    assert [USERS.choose_account(id) for id in ("/web", "/shop/eu/web")] == ["mesos-task", "mesos-task-shop"]
+    names = {USERS.choose_account(f"/{group}/web") for group in ("a.b", "a-b", "x" * 21, "x" * 22, "x" * 23)}
     assert (len(names), max(map(len, names)), any("." in name for name in names)) == (5, 32, False)
-    assert TaskUsers("mesos-task").default("/shop/web") == "mesos-task"
+    assert TaskUsers("mesos-task").choose_account("/shop/web") == "mesos-task"
 
 
 @pytest.mark.parametrize(

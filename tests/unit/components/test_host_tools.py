@@ -19,7 +19,7 @@ from mesosctl.engine.scripts import render_script
 from mesosctl.facts import make_typical_facts
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.model.distribution import Tarball
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.python import choose_python, find_python_warning
 from mesosctl.tasks.packages import tools
@@ -82,7 +82,7 @@ def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode
         render_script("operations/bundles/offline.sh", {}),
         f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n",
     ]
-    subprocess.run(["sh", "-s"], input=assemble(body, nonce="n", write=False), text=True, check=True)
+    subprocess.run(["sh", "-s"], input=assemble_program(body, nonce="n", write=False), text=True, check=True)
     assert (tmp_path / path).read_text() == "content"
 
 

@@ -158,7 +158,7 @@ class Played:
 def test_marathon_registers_while_the_agents_are_away() -> None:
     played = Played(Status.PENDING)
     run = cast(ApplyingRun, played)
-    assert engine.is_due(run, CLUSTER)
+    assert engine.needs_change(run, CLUSTER)
     engine.change_principal(run, CLUSTER)
     forgotten = "removal of Marathon's old principal from mesos-master"
     assert played.turns == [
@@ -182,7 +182,7 @@ def test_marathon_registers_while_the_agents_are_away() -> None:
 
 
 def test_nothing_is_due_where_the_master_knows_the_principal() -> None:
-    assert not engine.is_due(cast(ApplyingRun, Played(Status.OK)), CLUSTER)
+    assert not engine.needs_change(cast(ApplyingRun, Played(Status.OK)), CLUSTER)
 
 
 @pytest.mark.parametrize(("running", "due"), [({"mesos-master"}, True), (set(), False)], ids=["runs", "is stopped"])
@@ -190,7 +190,7 @@ def test_it_is_due_in_a_cluster_that_runs_whatever_its_master_answers(running: s
     played = Played(Status.OK)
     its = MesosFacts(marathon=ServiceConfiguration(started=True, flags={"mesos_authentication_principal": "old"}))
     played.facts["m1"] = replace(make_typical_facts("debian"), mesos=its, running=frozenset(running))
-    assert engine.is_due(cast(ApplyingRun, played), CLUSTER) is due
+    assert engine.needs_change(cast(ApplyingRun, played), CLUSTER) is due
 
 
 def test_the_plan_says_so() -> None:

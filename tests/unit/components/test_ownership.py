@@ -22,10 +22,10 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import LISTED_ROLES, Cluster
 from mesosctl.operations.setup import reset
 from mesosctl.problems import Problem
-from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, format_entries
+from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble_program, compile_program, format_entries
 from mesosctl.resources.types import Directory, File, Resource, Service
 from mesosctl.runtime.agent.trash import TRASH
-from mesosctl.runtime.agent.volume_keeper import CREATED
+from mesosctl.runtime.agent.volume_keeper import CREATION_TIMES_FILE
 from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import agent
@@ -208,7 +208,14 @@ def test_a_directory_stays_ours_after_a_reset_as_long_as_it_has_our_data(
     assert bool(host.manifest.read_text()) is stays_ours
 
 
-OF_THE_AGENT = {"meta/boot_id", "slaves/S/x", "volumes/roles/r/v/x", f"{TRASH}/v/x", "containers/c/stdout", CREATED}
+OF_THE_AGENT = {
+    "meta/boot_id",
+    "slaves/S/x",
+    "volumes/roles/r/v/x",
+    f"{TRASH}/v/x",
+    "containers/c/stdout",
+    CREATION_TIMES_FILE,
+}
 OF_OTHERS = {"postgres/base", "volumes/theirs/x", "containers/storage/x", "registry/blobs/x", "lost+found/1", ".x"}
 
 
@@ -308,7 +315,9 @@ def test_a_container_is_told_by_its_pid_namespace_or_root(host: LocalHost, other
             target = "other" if (process, name) == ("7", other) else "same"
             (host.folder / "proc" / process / name).symlink_to(host.folder / target)
     lines: list[str] = []
-    host.execute(assemble([f"root={host.folder}\n! on_host 7 || echo host\n"], nonce="n", write=False), lines.append)
+    host.execute(
+        assemble_program([f"root={host.folder}\n! on_host 7 || echo host\n"], nonce="n", write=False), lines.append
+    )
     assert ("host" in lines) is is_on_host
 
 

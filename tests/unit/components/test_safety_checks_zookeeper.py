@@ -179,7 +179,7 @@ def test_a_wrong_myid_is_repaired_in_its_file_if_the_inventory_has_lists(myid: s
     members = [1, 2, 3]
     declared = cluster(members)
     hosts = (replace(server(1), zookeeper_id=learned), *declared.hosts[1:])
-    declared = replace(declared, hosts=hosts, origins=replace(declared.origins, has_lists=True))
+    declared = replace(declared, hosts=hosts, origins=replace(declared.origins, has_role_lists=True))
     wrong = member(1, members, directories={DATA: replace(WRITTEN, myid=myid)})
     refusals = found(declared, {1: wrong, 2: member(2, members, "leader"), 3: member(3, members)})
     [refusal] = (refusal for refusal in refusals if refusal.id == "zookeeper-id")

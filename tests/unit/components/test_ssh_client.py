@@ -88,7 +88,7 @@ def test_a_restricted_key_is_only_for_the_start_scripts() -> None:
 
 
 def test_the_block_of_an_earlier_release_goes_even_if_the_nodes_key_is_left_alone() -> None:
-    cluster = replace(CLUSTER, keys=Keys(leaves_node_key=True))
+    cluster = replace(CLUSTER, keys=Keys(keeps_present_node_key=True))
     files = written(cluster, replace(DEBIAN, ssh=SshFacts(has_node_key=True)))
     assert files["/root/.ssh/config"] == ""
     assert NODE_KEY in files[ssh_client.DROP_IN]
@@ -133,8 +133,8 @@ def test_the_port_comes_from_the_host_and_is_remembered_for_runs_without_it(tmp_
     assert "[a1]:2222,[10.0.0.2]:2222 " in written(whole)[ssh_client.KNOWN_HOSTS]
 
     state = ClusterState(tmp_path)
-    state.learned.write_text(learned.as_text(whole.origins.learned))
-    later = learned.apply_to(declared, learned.read(state))
+    state.learned.write_text(learned.format_learned(whole.origins.learned))
+    later = learned.apply_learned(declared, learned.read(state))
     assert written(resolve_ssh_ports(later, {"m1": with_port(22)})) == written(whole)
 
     assert resolve_ssh_ports(later, {"a1": with_port(22)}).origins.learned.ssh_ports == (("m1", 22),)

@@ -182,7 +182,7 @@ def test_programs_in_bin_get_links_in_sbin_and_only_those_are_removed(place: Pre
     for name in ("mesos-master", "mesos-agent"):
         (place.prefix / "bin" / name).write_text(name)
     (place.prefix / "sbin/mesos-master").symlink_to("../bin/mesos-master")
-    linked, removal = sbin.link_programs(str(place.prefix)), sbin.all_links(str(place.prefix))
+    linked, removal = sbin.link_programs(str(place.prefix)), sbin.build_link_removal(str(place.prefix))
     assert [place.statuses([linked], APPLY) for _ in range(2)] == [["changed"], ["ok"]]
     assert (place.prefix / "sbin/mesos-agent").read_text() == "mesos-agent"
     assert [place.statuses([removal], Mode(write=True, revert=True)) for _ in range(2)] == [["changed"], ["ok"]]

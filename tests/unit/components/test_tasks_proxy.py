@@ -392,7 +392,7 @@ def test_every_spelling_of_the_password_is_masked() -> None:
 
 
 def test_correct_settings_get_no_warning() -> None:
-    assert proxy_advice.warnings(cluster(password=Secret("env:PROXY", "ascii"))) == []
+    assert proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", "ascii"))) == []
 
 
 def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
@@ -402,7 +402,11 @@ def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
 
 def test_advice_names_what_tools_cannot_express() -> None:
     text = "\n".join(
-        [*proxy_advice.warnings(cluster()), *proxy_advice.login_notes(cluster()), *no_proxy.list_limitations(cluster())]
+        [
+            *proxy_advice.list_warnings(cluster()),
+            *proxy_advice.list_login_notes(cluster()),
+            *no_proxy.list_limitations(cluster()),
+        ]
     )
     for part in (
         "urllib",
@@ -411,19 +415,21 @@ def test_advice_names_what_tools_cannot_express() -> None:
         "socat",
     ):
         assert part in text
-    assert proxy_advice.warnings(cluster(http=None, https=None, ftp=None)) == []
+    assert proxy_advice.list_warnings(cluster(http=None, https=None, ftp=None)) == []
 
 
 def test_a_proxy_for_http_alone_gets_a_warning():
-    assert "proxy.https is not set" in "\n".join(proxy_advice.warnings(cluster(https=None)))
-    assert "proxy.https is not set" not in "\n".join(proxy_advice.warnings(cluster()))
+    assert "proxy.https is not set" in "\n".join(proxy_advice.list_warnings(cluster(https=None)))
+    assert "proxy.https is not set" not in "\n".join(proxy_advice.list_warnings(cluster()))
 
 
 @pytest.mark.parametrize(
     "path", [shells.PROFILE, package_managers.APT_CONF, docker_proxy.DROP_IN, str(container_proxy.FILE)]
 )
 def test_the_present_proxy_is_read_back_from_each_file(path: str) -> None:
-    present = proxy_present.read(content(resources(cluster(tools=ProxyTools(containers=True))), f"file {path}"))
+    present = proxy_present.parse_proxy_settings(
+        content(resources(cluster(tools=ProxyTools(containers=True))), f"file {path}")
+    )
     assert (present.http, present.https, present.username) == (URL, URL, "ann o'hara")
     assert present.password
     assert present.password.reveal() == PASSWORD
@@ -438,5 +444,5 @@ def test_a_binary_authority_gets_the_command_that_converts_it(tmp_path: Path) ->
 
 @pytest.mark.parametrize(("password", "is_misread"), [("p%40ss", True), ("%aB", True), ("100%", False), ("%4g", False)])
 def test_a_password_that_git_decodes_twice_gets_a_warning(password: str, is_misread: bool) -> None:
-    warnings = proxy_advice.warnings(cluster(password=Secret("env:PROXY", password)))
+    warnings = proxy_advice.list_warnings(cluster(password=Secret("env:PROXY", password)))
     assert any("git with libcurl before 8.8 misreads" in warning for warning in warnings) is is_misread

@@ -12,11 +12,11 @@ from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.contents import TargetSystem
 from mesosctl.engine.limit import Limit
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.workflow import steps_for
+from mesosctl.operations.workflow import build_bootstrap_steps
 
 SYSTEM = requirements.parse_system("debian:12", "x86_64")
 ROCKY = requirements.parse_system("rocky:9", "x86_64")
-STEPS = steps_for(Limit(hosts=(), stages=None))
+STEPS = build_bootstrap_steps(Limit(hosts=(), stages=None))
 
 
 def cluster(**changes: Any) -> Cluster:

@@ -6,7 +6,7 @@ from importlib.resources import files
 
 import pytest
 
-from mesosctl.resources.program import PRELUDE_FILES, assemble
+from mesosctl.resources.program import PRELUDE_FILES, assemble_program
 
 DEFINITION = re.compile(r"^(\w+)\(\)", re.MULTILINE)
 FUNCTIONS = DEFINITION.findall(
@@ -15,7 +15,7 @@ FUNCTIONS = DEFINITION.findall(
 
 
 def carried(body: str) -> set[str]:
-    return set(DEFINITION.findall(assemble([f"{body}\n"], nonce="n", write=False))) - {"main"}
+    return set(DEFINITION.findall(assemble_program([f"{body}\n"], nonce="n", write=False))) - {"main"}
 
 
 def test_every_function_is_left_out_unless_it_is_called() -> None:
@@ -34,5 +34,5 @@ def test_a_call_is_found_wherever_it_stands(call: str) -> None:
 
 @pytest.mark.parametrize("shell", ["dash", "bash"])
 def test_the_whole_prelude_is_valid(shell: str) -> None:
-    program = assemble([f": {' '.join(FUNCTIONS)}\n"], nonce="n", write=False)
+    program = assemble_program([f": {' '.join(FUNCTIONS)}\n"], nonce="n", write=False)
     assert subprocess.run([shell], input=program, capture_output=True, text=True, check=True).stdout == "n end\n"

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime.docker import cpu_weight
-from mesosctl.runtime.docker.create import ContainerPlace, SharedGroup, create_request
+from mesosctl.runtime.docker.create import ContainerSettings, SharedCgroup, build_create_request
 from mesosctl.runtime.protocol.basics import Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 
@@ -31,10 +31,10 @@ class Runtime:
 
 
 def host_config(cpus: float, version: int = 2, *parameters: Parameter) -> dict[str, Any]:
-    place = ContainerPlace("/s", "n", "/d", "/m", "/w", cpus, 32, shared_group=SharedGroup("mesos.slice", version))
+    place = ContainerSettings("/s", "n", "/d", "/m", "/w", cpus, 32, shared_group=SharedCgroup("mesos.slice", version))
     docker = ContainerInfo.DockerInfo("image", parameters=parameters)
     container = ContainerInfo(type=ContainerInfo.Type.DOCKER, docker=docker)
-    return dict(create_request(place, container, CommandInfo(shell=False))["HostConfig"])
+    return dict(build_create_request(place, container, CommandInfo(shell=False))["HostConfig"])
 
 
 def start(runtime: Any, config: dict[str, Any], cpus: float) -> int:

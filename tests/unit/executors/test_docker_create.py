@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.agent.volumes import make_volume_binds
-from mesosctl.runtime.docker.create import ContainerPlace, RequestError, create_request
+from mesosctl.runtime.docker.create import ContainerSettings, RequestError, build_create_request
 from mesosctl.runtime.docker.engine import split_image
 from mesosctl.runtime.docker.parameters import ParameterError, apply_parameters, parse_size
 from mesosctl.runtime.protocol.basics import Parameter
@@ -19,7 +19,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 
 Docker = ContainerInfo.DockerInfo
 Network = Docker.Network
-PLACE = ContainerPlace("/s", "mesos-1", "/sandbox", "/mnt/mesos/sandbox", "/work", cpus=0.5, mem=64.0)
+PLACE = ContainerSettings("/s", "mesos-1", "/sandbox", "/mnt/mesos/sandbox", "/work", cpus=0.5, mem=64.0)
 PORTS = (Resource(name="ports", type=Value.Type.RANGES, ranges=Value.Ranges((Value.Range(31000, 31005),))),)
 NOTHING = CommandInfo(shell=False)
 
@@ -31,7 +31,7 @@ def container(docker: Docker, **fields: Any) -> ContainerInfo:
 def test_a_task_with_defaults() -> None:
     variable = Environment.Variable(name="COLOUR", value="blue")
     command = CommandInfo(value="echo $COLOUR", environment=Environment((variable,)))
-    assert create_request(PLACE, container(Docker("nginx")), command) == {
+    assert build_create_request(PLACE, container(Docker("nginx")), command) == {
         "Image": "nginx",
         "Env": ["COLOUR=blue", "MESOS_SANDBOX=/mnt/mesos/sandbox", "MESOS_CONTAINER_NAME=mesos-1"],
         "Labels": {"mesos.agent.work_dir": "/work"},
@@ -77,17 +77,17 @@ def test_files_with_variables_and_labels(tmp_path: Path) -> None:
     ],
 )
 def test_arguments_are_the_entrypoints(command: CommandInfo, expected: list[str] | None) -> None:
-    body = create_request(PLACE, container(Docker("nginx")), command)
+    body = build_create_request(PLACE, container(Docker("nginx")), command)
     assert body.get("Cmd") == expected
     assert "Entrypoint" not in body
 
 
 def test_resources_and_limits_become_shares_and_quotas() -> None:
-    def limits(place: ContainerPlace, cpus: float | None = None, mem: float | None = None) -> dict[str, Any]:
-        config = create_request(place, container(Docker("i")), NOTHING, limits=(cpus, mem))["HostConfig"]
+    def limits(place: ContainerSettings, cpus: float | None = None, mem: float | None = None) -> dict[str, Any]:
+        config = build_create_request(place, container(Docker("i")), NOTHING, limits=(cpus, mem))["HostConfig"]
         return {name: config[name] for name in config if name.startswith(("Cpu", "Memory"))}
 
-    tiny = ContainerPlace("/s", "n", "/d", "/m", "/w", cpus=0.001, mem=1.0, enable_cfs=True)
+    tiny = ContainerSettings("/s", "n", "/d", "/m", "/w", cpus=0.001, mem=1.0, enable_cfs=True)
     assert limits(tiny) == {"CpuShares": 2, "CpuPeriod": 100000, "CpuQuota": 1000, "Memory": 32 << 20}
     assert limits(PLACE, cpus=2.0, mem=128.0) == {
         "CpuShares": 512,
@@ -102,7 +102,7 @@ def test_resources_and_limits_become_shares_and_quotas() -> None:
 
 def test_the_network_mode_and_port_mappings_reach_docker() -> None:
     mappings = (Docker.PortMapping(31001, 80), Docker.PortMapping(31002, 53, "UDP"))
-    body = create_request(
+    body = build_create_request(
         PLACE, container(Docker("i", Network.BRIDGE, mappings), hostname="me"), NOTHING, resources=PORTS
     )
     assert body["HostConfig"]["NetworkMode"] == "bridge"
@@ -115,7 +115,7 @@ def test_the_network_mode_and_port_mappings_reach_docker() -> None:
     user = container(
         Docker("i", Network.USER, parameters=(Parameter("ip", "10.1.2.3"),)), network_infos=(NetworkInfo(name="net1"),)
     )
-    body = create_request(PLACE, user, NOTHING)
+    body = build_create_request(PLACE, user, NOTHING)
     assert body["HostConfig"]["NetworkMode"] == "net1"
     assert body["NetworkingConfig"]["EndpointsConfig"] == {"net1": {"IPAMConfig": {"IPv4Address": "10.1.2.3"}}}
 
@@ -129,7 +129,7 @@ def test_volumes_become_binds_and_docker_volumes() -> None:
         Volume(Volume.Mode.RW, "/v", source=source(source.Type.DOCKER_VOLUME, source.DockerVolume("vol", "local"))),
         Volume(Volume.Mode.RO, "/h", source=source(source.Type.HOST_PATH, host_path=source.HostPath("/host/h"))),
     )
-    body = create_request(PLACE, container(Docker("i"), volumes=volumes), NOTHING)
+    body = build_create_request(PLACE, container(Docker("i"), volumes=volumes), NOTHING)
     assert body["HostConfig"]["Binds"][1:] == [
         "/host/x:/etc/x:ro",
         "/sandbox/data:/mnt/mesos/sandbox/data:rw",
@@ -153,7 +153,7 @@ def test_volumes_become_binds_and_docker_volumes() -> None:
 )
 def test_what_cannot_be_asked_for(wish: ContainerInfo, problem: str) -> None:
     with pytest.raises(RequestError, match=problem):
-        create_request(PLACE, wish, NOTHING, resources=PORTS)
+        build_create_request(PLACE, wish, NOTHING, resources=PORTS)
 
 
 @pytest.mark.parametrize(
@@ -237,7 +237,7 @@ def test_persistent_volumes_are_mounted(tmp_path: Path) -> None:
     binds = make_volume_binds(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
     assert binds == [f"{path}:/mnt/mesos/sandbox/data:ro"]
     place = replace(PLACE, binds=tuple(binds))
-    assert create_request(place, container(Docker("i")), NOTHING)["HostConfig"]["Binds"][1:] == binds
+    assert build_create_request(place, container(Docker("i")), NOTHING)["HostConfig"]["Binds"][1:] == binds
 
 
 @pytest.mark.parametrize(
@@ -254,18 +254,18 @@ def test_persistent_volumes_are_mounted(tmp_path: Path) -> None:
 def test_a_relative_host_path_within_a_persistent_volume_mounts_that_volume(host_path: str, mounted: str) -> None:
     binds = ("/volumes/db#1:/mnt/mesos/sandbox/data:rw", "/volumes/log#1:/mnt/mesos/sandbox/data/log:ro")
     info = container(Docker("i"), volumes=(Volume(Volume.Mode.RW, "/db", host_path),))
-    assert create_request(replace(PLACE, binds=binds), info, NOTHING)["HostConfig"]["Binds"][-1] == mounted
+    assert build_create_request(replace(PLACE, binds=binds), info, NOTHING)["HostConfig"]["Binds"][-1] == mounted
 
 
 def test_a_link_in_a_persistent_volume_cannot_mount_a_directory_of_the_host(tmp_path: Path) -> None:
     tmp_path.joinpath("main").symlink_to("/etc")
     info = container(Docker("i"), volumes=(Volume(Volume.Mode.RW, "/db", "data/main"),))
     with pytest.raises(RequestError, match="'main' of a volume is a link"):
-        create_request(replace(PLACE, binds=(f"{tmp_path}:/mnt/mesos/sandbox/data:rw",)), info, NOTHING)
+        build_create_request(replace(PLACE, binds=(f"{tmp_path}:/mnt/mesos/sandbox/data:rw",)), info, NOTHING)
 
 
 def test_a_fetched_link_cannot_mount_a_directory_of_the_host(tmp_path: Path) -> None:
     tmp_path.joinpath("data").symlink_to("/etc")
     info = container(Docker("i"), volumes=(Volume(Volume.Mode.RW, "/data", "data"),))
     with pytest.raises(RequestError, match="'data' of a volume is a link"):
-        create_request(replace(PLACE, sandbox=str(tmp_path)), info, NOTHING)
+        build_create_request(replace(PLACE, sandbox=str(tmp_path)), info, NOTHING)

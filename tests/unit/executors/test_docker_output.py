@@ -11,7 +11,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from mesosctl.runtime.docker.container import DockerContainer
-from mesosctl.runtime.docker.create import ContainerPlace
+from mesosctl.runtime.docker.create import ContainerSettings
 
 FOUND = {
     "Id": "abc",
@@ -41,7 +41,7 @@ def test_a_task_goes_on_while_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) 
     engine.wait.return_value = 3
 
     async def run() -> str:
-        container = DockerContainer(engine, ContainerPlace("", "c", "", "", "", 1.0, 1.0, enable_cfs=False))
+        container = DockerContainer(engine, ContainerSettings("", "c", "", "", "", 1.0, 1.0, enable_cfs=False))
         with monkeypatch.context() as patched:
             patched.setattr("mesosctl.runtime.docker.container.os", Mock(wraps=os, write=write))
             return (await container.run({}, lambda _: None)).message

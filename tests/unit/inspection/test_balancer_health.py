@@ -43,16 +43,19 @@ def test_a_service_port_in_use_is_a_fault_of_its_host():
 
 
 def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_says():
-    waiting = names.read(printed("names", trouble="no answer yet", trouble_code="marathon"))
-    full = names.read(printed("names", trouble="cannot write to /srv/Marathon", trouble_code="disk"))
-    assert names.judge(CLUSTER, statuses(Role.NAMES, waiting, waiting)).only_lacks_marathon
-    health = names.judge(CLUSTER, statuses(Role.NAMES, waiting, full))
+    waiting = names.parse_status(printed("names", trouble="no answer yet", trouble_code="marathon"))
+    full = names.parse_status(printed("names", trouble="cannot write to /srv/Marathon", trouble_code="disk"))
+    assert names.judge_resolvers(CLUSTER, statuses(Role.NAMES, waiting, waiting)).only_lacks_marathon
+    health = names.judge_resolvers(CLUSTER, statuses(Role.NAMES, waiting, full))
     assert (health.only_lacks_marathon, health.trouble) == (False, "h2: cannot write to /srv/Marathon")
 
 
 @pytest.mark.parametrize(
     ("role", "read", "judge"),
-    [(Role.NAMES, names.read, names.judge), (Role.INGRESS, ingress.parse_status, ingress.judge_ingress)],
+    [
+        (Role.NAMES, names.parse_status, names.judge_resolvers),
+        (Role.INGRESS, ingress.parse_status, ingress.judge_ingress),
+    ],
 )
 def test_doctor_blames_only_the_host_that_has_the_trouble(role, read, judge):
     sound, troubled = (read(printed(role, trouble=trouble)) for trouble in ("", "cannot write"))

@@ -55,7 +55,7 @@ def with_free(free_bytes):
 def test_the_three_largest_volumes_are_listed_with_their_own_disk(agent, free_bytes):
     hosts = with_free(free_bytes)
     full = [replace(problem, hosts=("a1",)) for problem in disks.find_full_disks(hosts[0].disks)]
-    problems = largest_volumes.add_to(
+    problems = largest_volumes.add_to_problems(
         [*full, *disks.find_warnings(CLUSTER, hosts)], largest_volumes.describe_troubled_disks(RUN, hosts)
     )
 

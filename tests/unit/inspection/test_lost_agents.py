@@ -90,7 +90,7 @@ def test_apps_with_volumes_are_restored_before_the_host_is_removed(apis, failure
         resident("/still-has-its-original", "a2", stopped=True, awaits_first_start=True),
     ]
 
-    [cause] = lost_agents.explain(CLUSTER, status_with(failure), [NO_ROUTE])
+    [cause] = lost_agents.explain_lost_hosts(CLUSTER, status_with(failure), [NO_ROUTE])
 
     assert (cause.id, cause.title, cause.hosts) == ("ssh", "unreachable", ("a2",))
     assert cause.text.startswith(f"{NO_ROUTE.text}\nthe master has lost its agent too")
@@ -105,20 +105,20 @@ def test_apps_with_volumes_are_restored_before_the_host_is_removed(apis, failure
 @pytest.mark.parametrize("listed_as", ["registered", "recovering", "unreachable"])
 def test_a_lost_host_without_volumes_needs_no_restore(apis, listed_as):
     apis.agents[listed_as] = [INACTIVE]
-    [cause] = lost_agents.explain(CLUSTER, status_with(), [NO_ROUTE])
+    [cause] = lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE])
     assert advised_commands(cause) == ["remove a2 --force"]
     assert "restore" not in cause.fix
 
 
 def test_a_volume_shows_that_an_agent_which_the_master_has_forgotten_was_a_member(apis):
     apis.residents = [resident("/db", "a2")]
-    [cause] = lost_agents.explain(CLUSTER, status_with(), [NO_ROUTE])
+    [cause] = lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE])
     assert "--app /db" in cause.fix
 
 
 def test_the_restore_is_still_advised_if_marathon_does_not_list_the_volumes(apis):
     apis.agents["unreachable"], apis.residents = [A2], None
-    [cause] = lost_agents.explain(CLUSTER, status_with(), [NO_ROUTE])
+    [cause] = lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE])
     assert "first restore from a backup any app that has a volume on it" in cause.fix
 
 
@@ -133,25 +133,27 @@ def test_the_restore_is_still_advised_if_marathon_does_not_list_the_volumes(apis
 )
 def test_the_route_is_still_suspected_if_the_master_has_not_lost_the_agent(apis, agents):
     apis.agents.update(agents)
-    assert lost_agents.explain(CLUSTER, status_with(), [NO_ROUTE]) == [NO_ROUTE]
+    assert lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE]) == [NO_ROUTE]
 
 
 @pytest.mark.parametrize("status", [status_with("refused"), status_with("authentication"), status_with(leaders=())])
 def test_no_removal_is_advised_for_a_host_that_answers_or_without_a_leading_master(apis, status):
     apis.agents["unreachable"] = [A2]
-    assert lost_agents.explain(CLUSTER, status, [NO_ROUTE]) == [NO_ROUTE]
+    assert lost_agents.explain_lost_hosts(CLUSTER, status, [NO_ROUTE]) == [NO_ROUTE]
 
 
 def test_the_causes_stay_if_the_master_does_not_respond(apis):
     apis.agents = None
-    assert lost_agents.explain(CLUSTER, status_with(), [NO_ROUTE]) == [NO_ROUTE]
+    assert lost_agents.explain_lost_hosts(CLUSTER, status_with(), [NO_ROUTE]) == [NO_ROUTE]
 
 
 def test_a_shared_cause_is_split_and_other_causes_stay(apis):
     apis.agents["unreachable"] = [A2]
     others = [Problem("certificate", ("a2",), "expired"), Problem("rotation", (), "unfinished")]
 
-    lost, *rest = lost_agents.explain(CLUSTER, status_with(), [replace(NO_ROUTE, hosts=("a2", "a3")), *others])
+    lost, *rest = lost_agents.explain_lost_hosts(
+        CLUSTER, status_with(), [replace(NO_ROUTE, hosts=("a2", "a3")), *others]
+    )
 
     assert lost.hosts == ("a2",)
     assert rest == [replace(NO_ROUTE, hosts=("a3",)), *others]

@@ -14,7 +14,13 @@ import pytest
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.proxy import proxy_settings
-from mesosctl.inspection.proxy.proxy_routes import Way, find_declared_way, infer_way, list_default_addresses, read
+from mesosctl.inspection.proxy.proxy_routes import (
+    Way,
+    find_declared_way,
+    infer_way,
+    list_default_addresses,
+    parse_routes,
+)
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.tasks.proxy import go_proxy
 
@@ -175,7 +181,9 @@ class TestRead:
     def routes(self, host: str, *lines: str) -> dict[tuple[str, str], Any]:
         made = cluster()
         git = ("git://example.com/",)
-        return {(one.tool, one.address): one for one in read(made, made.host(host), answer(*lines), self.WEB, git)}
+        return {
+            (one.tool, one.address): one for one in parse_routes(made, made.host(host), answer(*lines), self.WEB, git)
+        }
 
     def test_only_installed_tools_have_routes(self) -> None:
         found = self.routes("m1", "tool git", "saw git http://m1/ Could not resolve host: m1")
@@ -212,7 +220,7 @@ class TestSettings:
         self, *lines: str, host: str = "a1", **changes: Any
     ) -> dict[tuple[str, str], proxy_settings.ToolSetting]:
         made = cluster(**changes)
-        found = proxy_settings.read(made, made.host(host), answer(*lines))
+        found = proxy_settings.parse_tool_settings(made, made.host(host), answer(*lines))
         return {(one.tool, one.key): one for one in found}
 
     def test_present_settings_are_compared_without_credentials(self) -> None:

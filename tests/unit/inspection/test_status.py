@@ -189,7 +189,7 @@ class TestJudge:
         ensemble = judge_ensemble(CLUSTER, statuses(*modes))
         assert ensemble is not None
         assert ensemble.verdict is verdict
-        assert ensemble.to_lose == to_lose
+        assert ensemble.tolerated_failures == to_lose
         assert ensemble.missing == tuple(host.name for host, mode in zip(HOSTS, modes, strict=True) if not mode)
 
     def test_not_all_members_asked_gives_no_verdict(self) -> None:
@@ -320,7 +320,7 @@ class TestMarathon:
         ],
     )
     def test_the_leader_follows_from_the_answers(self, answer: str, standing: str) -> None:
-        ask = marathon_service.build_role_query(self.CLUSTER, self.HOSTS[0])
+        ask = marathon_service.build_leadership_query(self.CLUSTER, self.HOSTS[0])
         script = "printf 'HTTP/1.0 200 OK\\n\\n%s' \"$ANSWER\" | " + ask[ask.index("sed -n") :]
         done = subprocess.run(
             ["dash", "-c", script], env={"ANSWER": answer}, capture_output=True, text=True, check=True

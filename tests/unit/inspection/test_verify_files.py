@@ -31,7 +31,7 @@ SAME = FileComparison()
 def hosts(cli, monkeypatch):
     hosts = FakeHosts(monkeypatch)
     monkeypatch.setattr("mesosctl.verify.fixtures.Fixtures._connect_to", lambda _, node: hosts._reach(node.name))
-    monkeypatch.setattr("mesosctl.operations.proxy_gate.try_changed_settings", lambda *_: None)
+    monkeypatch.setattr("mesosctl.operations.proxy_gate.check_changed_proxy_settings", lambda *_: None)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PROXY_PASSWORD", "not-for-output")
     Path("inventory.yaml").write_text(INVENTORY)

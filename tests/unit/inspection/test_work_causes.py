@@ -100,7 +100,7 @@ def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
     ],
 )
 def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes):
-    named = work_causes.find_awaited_agents(CLUSTER, status_with(app, drained=drained))
+    named = work_causes.find_apps_awaiting_agents(CLUSTER, status_with(app, drained=drained))
     assert [(cause.id, cause.hosts) for cause in named] == causes
 
 
@@ -161,7 +161,7 @@ def test_a_firewall_before_the_tasks_is_one_cause(knocks, verdict, is_repeated):
     facts = {server.name: replace(make_typical_facts("debian"), port_probes=port_probes)}
     cause = Problem("node-ports", (server.name,), "", title="blocked connections")
     cluster = replace(CLUSTER, hosts=(server, AGENT))
-    assert work_causes.repeats_probes(cause, cluster, facts, [AgentProbe(AGENT.name, verdict)]) is is_repeated
+    assert work_causes.is_covered_by_probes(cause, cluster, facts, [AgentProbe(AGENT.name, verdict)]) is is_repeated
 
 
 def test_an_agent_with_a_volume_that_is_set_aside_is_not_green():
@@ -308,9 +308,9 @@ def test_an_app_that_other_tasks_crowd_out_is_not_blamed():
 
 
 def test_doctor_does_not_end_with_healthy_below_an_app_in_trouble():
-    assert click.unstyle(doctor.format_verdict(Examination(status_with(), (), ()))) == "healthy"
+    assert click.unstyle(doctor.format_conclusion(Examination(status_with(), (), ()))) == "healthy"
     troubled = Examination(status_with(CRASHES), (), ())
     assert troubled.healthy
-    assert click.unstyle(doctor.format_verdict(troubled)) == (
+    assert click.unstyle(doctor.format_conclusion(troubled)) == (
         "1 app in trouble, but no fault in the cluster; see mesosctl app show /web"
     )

@@ -111,8 +111,8 @@ def test_an_agent_with_data_counts_although_it_is_outside_the_limit(team):
     ],
 )
 def test_a_host_that_is_taken_over_or_was_reset_without_its_data_is_not_blank(team, found):
-    assert edition.is_blank(team.hosts["s1"].facts)
-    assert not edition.is_blank(replace(team.hosts["s1"].facts, **found))
+    assert edition.is_unused_host(team.hosts["s1"].facts)
+    assert not edition.is_unused_host(replace(team.hosts["s1"].facts, **found))
 
 
 @pytest.mark.parametrize("number", [1, 2])
@@ -170,7 +170,7 @@ def test_the_edition_does_not_change_while_a_rollback_is_possible(team):
 @pytest.mark.parametrize("limit", ["", "--limit configure"])
 def test_the_edition_does_not_change_together_with_the_version(team, monkeypatch, limit):
     set_up_with(team, 1)
-    monkeypatch.setattr("mesosctl.operations.upgrade.implicit.is_possible", Mock(return_value=True))
+    monkeypatch.setattr("mesosctl.operations.upgrade.implicit.may_be_due", Mock(return_value=True))
     monkeypatch.setattr("mesosctl.operations.upgrade.implicit.plan_upgrade", Mock())
 
     team.anna.check_out(f"{OPEN}defaults: 2\n")

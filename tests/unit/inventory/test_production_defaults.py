@@ -18,7 +18,7 @@ from mesosctl.inventory.yaml_text import format_flow
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.runtime.agent.containerizer.isolation import make_isolators
-from mesosctl.runtime.docker.create import ContainerPlace, create_request
+from mesosctl.runtime.docker.create import ContainerSettings, build_create_request
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import Parameter
@@ -234,7 +234,7 @@ def test_an_agent_without_the_memory_controller_starts_with_a_warning(
 )
 def test_only_dockers_json_files_get_limits(default: str, parameters: dict[str, str], expected: object) -> None:
     options = {"max-size": "9", "max-file": "2"}
-    place = ContainerPlace("", "c", "/s", "/s", "/w", 1, 32, log_driver=default, log_options=options)
+    place = ContainerSettings("", "c", "/s", "/s", "/w", 1, 32, log_driver=default, log_options=options)
     docker = ContainerInfo.DockerInfo(image="web", parameters=tuple(Parameter(*each) for each in parameters.items()))
     container = ContainerInfo(type=ContainerInfo.Type.DOCKER, docker=docker)
-    assert create_request(place, container, CommandInfo(shell=False))["HostConfig"].get("LogConfig") == expected
+    assert build_create_request(place, container, CommandInfo(shell=False))["HostConfig"].get("LogConfig") == expected

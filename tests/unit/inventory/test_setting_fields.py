@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.settings.fields import NOTHING, collect_keys, inventory_key, setting
+from mesosctl.settings.fields import EMPTY_MAPPING, collect_keys, inventory_key, setting
 from mesosctl.settings.formats import FREE, PORT, WORD
 from mesosctl.settings.kinds import MapOf
 from mesosctl.settings.reader import INVALID, SettingsReader
@@ -18,7 +18,7 @@ from mesosctl.settings.yaml_parser import parse_yaml
 class Relay:
     port: int = setting(25, PORT, "Its port.", synonyms=("smtp_port",))
     sender: str = dataclasses.field(metadata=inventory_key(WORD, "The sender.", name="from", example="ops"))
-    headers: Mapping[str, str] = setting(NOTHING, MapOf(WORD, FREE), "Further headers.")
+    headers: Mapping[str, str] = setting(EMPTY_MAPPING, MapOf(WORD, FREE), "Further headers.")
     attempts: int = 0
 
 

@@ -24,7 +24,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inventory.initial import parse_given_hosts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.resources.program import assemble
+from mesosctl.resources.program import assemble_program
 from mesosctl.takeover import cluster, inventory, survey
 from mesosctl.takeover.draft import Draft
 
@@ -68,7 +68,7 @@ def lay_out(recording: str, root: Path, hostname: str, address: str) -> None:
 def surveyed(kind: str, host: str, root: Path) -> survey.Survey:
     """What the program for hosts says of a recorded one."""
     lay_out((CASES / kind / f"{host}.txt").read_text(), root, host, KINDS[kind][host])
-    program = assemble([TELL, survey.make_survey_script(str(root))], nonce="n", write=False)
+    program = assemble_program([TELL, survey.make_survey_script(str(root))], nonce="n", write=False)
     done = subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=True)
     answer = PrintedValues("n")
     for line in done.stdout.splitlines():

@@ -76,9 +76,9 @@ def test_a_program_below_a_shell_gets_a_warning(cmd, is_abrupt):
     container = {"name": "a", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": cmd}}}
 
     for fields in ({"cmd": cmd}, {"cmd": cmd, "container": DOCKER}, {"containers": [container]}):
-        judged = verdict({"id": "/a", **fields})
-        assert codes(judged.warnings) == ["abrupt-stop"] * is_abrupt
-        assert (judged.mistakes, judged.consequences[0].without_effect) == ((), ())
+        changes_to_validate = verdict({"id": "/a", **fields})
+        assert codes(changes_to_validate.warnings) == ["abrupt-stop"] * is_abrupt
+        assert (changes_to_validate.mistakes, changes_to_validate.consequences[0].without_effect) == ((), ())
 
 
 def test_a_volume_that_root_will_own_gets_a_warning_with_the_remedy():

@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import find_casualties
+from mesosctl.operations.upgrade.new_fields import find_affected_apps
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.protocol.tasks import TaskState
@@ -202,5 +202,5 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
 
 
 def test_rollback_names_the_jobs_that_would_stop() -> None:
-    (loss,) = find_casualties(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
+    (loss,) = find_affected_apps(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
     assert str(loss).startswith("shop.dump: the previous version cannot run jobs")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import find_casualties
+from mesosctl.operations.upgrade.new_fields import find_affected_apps
 from mesosctl.runtime.protocol.tasks import UNLIMITED
 from mesosctl.shared.marathon_model import app_json, parse_app, parse_pod, pod_json, put
 from tests.unit.marathon_api import Api, api_test
@@ -125,5 +125,5 @@ def test_a_rollback_names_the_new_features_in_use() -> None:
     ]
     pod = pod_json(parse_pod({**POD, "containers": [{**CONTAINER, "resourceLimits": LIMITS}]}))
     listing = Listing(apps=[app_json(parse_app(app)) for app in apps], pods=[{"spec": pod}])
-    named = [", ".join(group.ids) for group in find_casualties(listing, ["fields"], keeps_names=False)]
+    named = [", ".join(group.ids) for group in find_affected_apps(listing, ["fields"], keeps_names=False)]
     assert named == ["/limited, /g/p", "/limited", "/far", "/image", "/data", "/private"]

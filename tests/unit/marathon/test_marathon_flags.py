@@ -92,7 +92,7 @@ zk_operation_max_retries zk_session_timeout zk_timeout
 
 
 def test_every_flag_of_marathon_15_is_known() -> None:
-    declared = MarathonFlags.declarations() | MarathonFlags.accepted_declarations()
+    declared = MarathonFlags.declarations() | MarathonFlags.ignored_declarations()
     assert set(re.findall(r"\w+", OF_MARATHON_15)) <= declared.keys()
     flags, _ = load(MarathonFlags, [*MASTER, "--suppress_offers"], {"MARATHON_KILLSPERBATCH": "5"})
     assert (flags.accepted["suppress_offers"], flags.accepted["killsPerBatch"]) == ("true", "5")
@@ -106,7 +106,7 @@ def test_help_shows_switches_as_they_are_written() -> None:
 
 def test_the_inventory_knows_the_flags() -> None:
     """What it does not know, it refuses: Marathon would not start."""
-    declared = MarathonFlags.declarations() | MarathonFlags.accepted_declarations()
+    declared = MarathonFlags.declarations() | MarathonFlags.ignored_declarations()
     switches = {f"disable_{name}" for name, each in declared.items() if each.kind.is_switch}
     assert load_marathon_flags() == declared.keys() | switches
 

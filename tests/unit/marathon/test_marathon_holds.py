@@ -73,13 +73,13 @@ def test_a_held_instance_can_take_a_host_name_that_no_other_has() -> None:
     settle(site)
     residents, (first, second) = site.marathon.residents, site.marathon.instances("/db")
     with pytest.raises(ResidentConflict, match="not held"):
-        residents.rename(first, "db-7")
+        residents.set_hostname(first, "db-7")
 
     residents.hold(first, EXPORT)
     settle(site)
     with pytest.raises(ResidentConflict, match="another instance"):
-        residents.rename(residents.get(first.id), second.hostname)
-    residents.rename(residents.get(first.id), "db-7")
+        residents.set_hostname(residents.get(first.id), second.hostname)
+    residents.set_hostname(residents.get(first.id), "db-7")
     residents.release(residents.get(first.id))
     settle(site)
     assert site.effects.tasks()[-1].container.hostname == residents.describe(residents.get(first.id)).hostname == "db-7"
@@ -138,7 +138,7 @@ def test_a_hold_belongs_to_one_reason_and_needs_a_reachable_task() -> None:
 def test_an_added_instance_gets_volumes_without_a_task_and_serves_the_next_scale_up() -> None:
     site = deployed(instances=0)
     app = site.marathon.apps["/db"]
-    site.marathon.residents.add(site.marathon.new_instance_id(app), app, EXPORT)
+    site.marathon.residents.add_held_instance(site.marathon.new_instance_id(app), app, EXPORT)
     settle(site)
     placed = view(site).site
     assert placed
@@ -154,7 +154,7 @@ def test_an_added_instance_gets_volumes_without_a_task_and_serves_the_next_scale
 def test_an_added_instance_gets_its_volumes_on_the_host_that_is_named(host: str) -> None:
     site = deployed(instances=0)
     app = site.marathon.apps["/db"]
-    site.marathon.residents.add(site.marathon.new_instance_id(app), app, Hold("restore", host=host))
+    site.marathon.residents.add_held_instance(site.marathon.new_instance_id(app), app, Hold("restore", host=host))
     settle(site)
     assert hosts_with_volumes(site) == [host]
 

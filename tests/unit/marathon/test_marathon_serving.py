@@ -113,10 +113,10 @@ def test_a_port_that_the_container_declares_is_probed_without_labels(container_p
 def test_an_app_that_answers_at_no_url_gets_no_tick_even_if_it_requires_none() -> None:
     cluster = Cluster()
     cluster.deploy({})
-    assert not AppAccess(urls=cluster.diagnosis.urls).doubts
+    assert not AppAccess(urls=cluster.diagnosis.urls).no_response_warnings
     for host in ("h1", "h2"):
         cluster.report(host, *cluster.refusals())
-    (doubt,) = AppAccess(urls=cluster.diagnosis.urls).doubts
+    (doubt,) = AppAccess(urls=cluster.diagnosis.urls).no_response_warnings
     assert doubt.startswith("tcp://h1.example:10001 does not answer: ")
     assert not cluster.diagnosis.symptoms
 

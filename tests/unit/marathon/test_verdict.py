@@ -43,7 +43,7 @@ def mount(host_path: str, mode: str = "RW") -> Json:
     return {"containerPath": "/data", "hostPath": host_path, "mode": mode}
 
 
-async def judged(api: Api, login: str, change: Change) -> Verdict:
+async def changes_to_validate(api: Api, login: str, change: Change) -> Verdict:
     answer = await ask(api, login, "POST", PATH, msgspec.json.encode(change))
     assert answer.status == 200
     return msgspec.json.decode(answer.body, type=Verdict)
@@ -277,7 +277,7 @@ def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run
         apps = (app("/bank/web", cpus=-1), app("/shop/bad", cpus=-1), app("/shop/root", user="root"), *twins)
         nightly = {"id": "a", "cron": "0 0 * * *", "concurrencyPolicy": "REPLACE"}
         jobs = (job("shop.a", image="nginx"), job("shop.b") | {"schedules": [nightly]})
-        verdict = await judged(api, "deploy", Change(apps=apps, jobs=jobs))
+        verdict = await changes_to_validate(api, "deploy", Change(apps=apps, jobs=jobs))
         assert [(refusal.id, refusal.code, refusal.field) for refusal in verdict.refusals] == [
             ("/bank/web", "forbidden", "/id"),
             ("/shop/bad", "invalid", "/cpus"),
@@ -304,7 +304,7 @@ def test_a_dry_run_is_limited_in_size(run: Run) -> None:
 def test_an_ambiguous_schedule_is_a_warning(run: Run) -> None:
     async def test(api: Api) -> None:
         monthly = job("shop.bill") | {"schedules": [{"id": "a", "cron": "0 9 1-7 * 1"}]}
-        verdict = await judged(api, "deploy", Change(jobs=(monthly,)))
+        verdict = await changes_to_validate(api, "deploy", Change(jobs=(monthly,)))
         assert [(warning.id, warning.code) for warning in verdict.warnings] == [("shop.bill", "ambiguous-schedule")]
         assert verdict.consequences == (Consequences("shop.bill", "job", "create"),)
 
@@ -420,7 +420,7 @@ def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, 
             await _furnish(api)
             marathon = api.context.marathon
             root, jobs, deployments = marathon.root, marathon.jobs.jobs, marathon.deployments
-            verdict = await judged(api, login, change)
+            verdict = await changes_to_validate(api, login, change)
             assert (marathon.root, marathon.jobs.jobs, marathon.deployments) == (root, jobs, deployments)
 
             status = await _real_run(api, login, change)

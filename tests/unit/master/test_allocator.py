@@ -555,7 +555,7 @@ def quota_config() -> QuotaConfig:
 
 def test_after_an_election_quota_waits_for_most_agents() -> None:
     small = Small()
-    small.allocator.recover(5, [quota_config()], {})
+    small.allocator.restore_after_election(5, [quota_config()], {})
     small.framework("f", "f")
     for agent in range(3):
         small.agent(str(agent), ALL)
@@ -566,7 +566,7 @@ def test_after_an_election_quota_waits_for_most_agents() -> None:
 
 def test_after_an_election_the_wait_ends() -> None:
     small = Small()
-    small.allocator.recover(5, [quota_config()], {"f": 2.0})
+    small.allocator.restore_after_election(5, [quota_config()], {"f": 2.0})
     small.framework("f", "r")
     small.agent("0", ALL)
     small.clock.advance(599)
@@ -577,7 +577,7 @@ def test_after_an_election_the_wait_ends() -> None:
 
 def test_without_quota_nothing_waits() -> None:
     small = Small()
-    small.allocator.recover(5, [], {})
+    small.allocator.restore_after_election(5, [], {})
     small.framework("f", "r")
     small.agent("0", ALL)
     assert len(small.cycle()) == 1

@@ -67,7 +67,7 @@ def test_a_record_that_cannot_be_read_is_kept_until_it_is_written_again() -> Non
     state = cluster.master.state
     assert (state.weights, list(state.registrar.unreadable)) == ({"other": 2.0}, ["weights/r"])
     assert cluster.registry["weights/r"] == infinite
-    cluster.master.commit(cluster.master.weights.update([WeightInfo(3.0, "r")]))
+    cluster.master.commit(cluster.master.weights.prepare_update([WeightInfo(3.0, "r")]))
     assert not state.registrar.unreadable
 
 
@@ -83,4 +83,4 @@ def test_a_framework_beyond_the_limit_is_refused_but_a_known_one_returns() -> No
 
 def test_an_infinite_weight_is_refused_because_it_could_not_be_read_again() -> None:
     with pytest.raises(Refusal, match="Invalid weight"):
-        Cluster().master.weights.update([WeightInfo(math.inf, "r")])
+        Cluster().master.weights.prepare_update([WeightInfo(math.inf, "r")])

@@ -73,16 +73,16 @@ def test_from_the_schedule_to_down_and_up_again() -> None:
         "windows": [{"unavailability": UNAVAILABILITY, "machine_ids": [ELSEWHERE]}]
     }
     assert as_json(maintenance.build_status()) == {"draining_machines": [{"id": ELSEWHERE}]}
-    cluster.master.commit(maintenance.start(machines(ELSEWHERE)))
+    cluster.master.commit(maintenance.take_down(machines(ELSEWHERE)))
     assert as_json(maintenance.build_status()) == {"down_machines": [ELSEWHERE]}
-    cluster.master.commit(maintenance.stop(machines(ELSEWHERE)))
+    cluster.master.commit(maintenance.bring_up(machines(ELSEWHERE)))
     assert as_json(maintenance.build_status()) == as_json(maintenance.build_schedule()) == {}
 
 
 def test_the_next_master_knows_the_schedule_and_who_is_down(cluster: Cluster) -> None:
     other = {"hostname": "b"}
     set_schedule(cluster, [ELSEWHERE], [other])
-    cluster.master.commit(cluster.master.maintenance.start(machines(ELSEWHERE)))
+    cluster.master.commit(cluster.master.maintenance.take_down(machines(ELSEWHERE)))
     after = Cluster(cluster.registry).master.maintenance
     assert after.build_schedule() == cluster.master.maintenance.build_schedule()
     assert after.build_status() == cluster.master.maintenance.build_status()
@@ -165,13 +165,13 @@ def test_a_new_scheduler_gets_inverse_offers_again(cluster: Cluster) -> None:
 def test_agents_of_a_machine_that_goes_down_are_removed(cluster: Cluster) -> None:
     set_schedule(cluster, [HERE])
     cluster.take("s1")
-    cluster.master.commit(cluster.master.maintenance.start(machines(HERE)))
+    cluster.master.commit(cluster.master.maintenance.take_down(machines(HERE)))
     assert cluster.statuses() == [("t", "TASK_LOST", "REASON_AGENT_REMOVED")]
     assert cluster.messages(agent_protocol.Refused)[0].reason == "Operator initiated 'Machine DOWN'"
     cluster.register("a2")
     assert cluster.messages(agent_protocol.Refused, "a2")[0].reason == "Machine is `DOWN`"
     assert "a2" in cluster.closed
-    cluster.master.commit(cluster.master.maintenance.stop(machines(HERE)))
+    cluster.master.commit(cluster.master.maintenance.bring_up(machines(HERE)))
     cluster.register("a3")
     assert cluster.messages(agent_protocol.Registered, "a3")
 
@@ -211,17 +211,17 @@ def test_schedules_that_are_refused(bad: Schedule, problem: str) -> None:
 def test_what_machines_cannot_do() -> None:
     maintenance = (cluster := Cluster()).master.maintenance
     nope = machines({"hostname": "nope"})
-    assert refusal(lambda: maintenance.start(nope)) == (
+    assert refusal(lambda: maintenance.take_down(nope)) == (
         'Machine \'{"hostname":"nope"}\' is not part of a maintenance schedule'
     )
-    assert refusal(lambda: maintenance.stop(())) == "List of machines is empty"
+    assert refusal(lambda: maintenance.bring_up(())) == "List of machines is empty"
     name = '{"hostname":"maint.example","ip":"10.0.0.9"}'
     set_schedule(cluster, [ELSEWHERE])
-    assert refusal(lambda: maintenance.stop(machines(ELSEWHERE))) == (
+    assert refusal(lambda: maintenance.bring_up(machines(ELSEWHERE))) == (
         f"Machine '{name}' is not in DOWN mode and cannot be brought up"
     )
-    cluster.master.commit(maintenance.start(machines(ELSEWHERE)))
-    assert refusal(lambda: maintenance.start(machines(ELSEWHERE))) == (
+    cluster.master.commit(maintenance.take_down(machines(ELSEWHERE)))
+    assert refusal(lambda: maintenance.take_down(machines(ELSEWHERE))) == (
         f"Machine '{name}' is not in DRAINING mode and cannot be brought down"
     )
     assert refusal(lambda: maintenance.update(schedule())) == (
@@ -233,7 +233,7 @@ def test_a_machine_that_goes_down_while_its_agent_is_admitted() -> None:
     cluster = Cluster()
     set_schedule(cluster, [HERE])
     cluster.holds_writes = True
-    cluster.master.commit(cluster.master.maintenance.start(machines(HERE)))
+    cluster.master.commit(cluster.master.maintenance.take_down(machines(HERE)))
     cluster.register()
     cluster.holds_writes = False
     cluster.write()

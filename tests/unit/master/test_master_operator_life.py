@@ -128,7 +128,7 @@ class Life:
 
     def do_weight(self) -> None:
         info = WeightInfo(role=self._role(), weight=self.random.choice((0.5, 1.0, 3.0)))
-        self.master.commit(self.master.weights.update([info]))
+        self.master.commit(self.master.weights.prepare_update([info]))
 
     def do_reserve(self) -> None:
         self._operate("RESERVE", {"resources": [self._reserved()]})
@@ -167,9 +167,9 @@ class Life:
     def do_maintain(self) -> None:
         if self.random.random() < 0.1:
             machine = MachineID("localhost", "127.0.0.1")
-            self.master.commit(self.master.maintenance.start((machine,)))
+            self.master.commit(self.master.maintenance.take_down((machine,)))
             self.check()
-            self.master.commit(self.master.maintenance.stop((machine,)))
+            self.master.commit(self.master.maintenance.bring_up((machine,)))
 
     def _operate(self, kind: str, fields: dict[str, Any]) -> None:
         operation = msgspec.convert({"type": kind, kind.lower(): fields}, Offer.Operation)

@@ -201,7 +201,7 @@ def test_only_admitted_roles_have_quota_and_weights() -> None:
         400,
         "Invalid QuotaConfig: 'b' is not on the roles whitelist",
     )
-    assert refusal(lambda: master.weights.update([WeightInfo(role="b", weight=2.0)])) == (
+    assert refusal(lambda: master.weights.prepare_update([WeightInfo(role="b", weight=2.0)])) == (
         400,
         "Failed to validate update weights request JSON: Unknown role 'b'",
     )
@@ -211,9 +211,9 @@ def test_only_admitted_roles_have_quota_and_weights() -> None:
 
 
 def test_a_weight_of_a_role_with_frameworks_rescinds_offers(cluster: Cluster) -> None:
-    cluster.master.commit(cluster.master.weights.update([WeightInfo(role=" eng ", weight=2.0)]))
+    cluster.master.commit(cluster.master.weights.prepare_update([WeightInfo(role=" eng ", weight=2.0)]))
     assert kinds(cluster) == []
-    cluster.master.commit(cluster.master.weights.update([WeightInfo(role="*", weight=0.5)]))
+    cluster.master.commit(cluster.master.weights.prepare_update([WeightInfo(role="*", weight=0.5)]))
     cluster.clock.advance(0)
     assert kinds(cluster) == ["RESCIND", "OFFERS"]
     assert [(info.role, info.weight) for info in cluster.master.weights.infos()] == [("eng", 2.0), ("*", 0.5)]
@@ -228,7 +228,7 @@ def test_a_weight_of_a_role_with_frameworks_rescinds_offers(cluster: Cluster) ->
     ],
 )
 def test_weights_that_are_refused(cluster: Cluster, info: WeightInfo, problem: str) -> None:
-    status, text = refusal(lambda: cluster.master.weights.update([info]))
+    status, text = refusal(lambda: cluster.master.weights.prepare_update([info]))
     assert (status, text[: len("Failed to validate update weights request JSON" + problem)]) == (
         400,
         "Failed to validate update weights request JSON" + problem,
@@ -239,7 +239,7 @@ def test_the_next_master_has_quota_and_weights(cluster: Cluster) -> None:
     master = cluster.master
     master.commit(master.quotas.update((config("a", limits={"cpus": 1}), config("b", limits={"cpus": 2})), force=False))
     master.commit(master.quotas.remove("a"))
-    master.commit(master.weights.update([WeightInfo(role="a/b", weight=2.5)]))
+    master.commit(master.weights.prepare_update([WeightInfo(role="a/b", weight=2.5)]))
     after = Cluster(cluster.registry, weights={"c": 3.0}).master
     assert after.quotas.status() == master.quotas.status()
     assert after.weights.infos() == master.weights.infos()
@@ -253,7 +253,7 @@ def test_the_flag_for_weights_counts_until_operators_set_any() -> None:
 def test_the_weights_of_the_flag_survive_a_failover_after_an_operator_has_set_another():
     flag = {"a": 2.0, "c": 3.0}
     cluster = Cluster(weights=flag)
-    cluster.master.commit(cluster.master.weights.update([WeightInfo(role="a", weight=5.0)]))
+    cluster.master.commit(cluster.master.weights.prepare_update([WeightInfo(role="a", weight=5.0)]))
 
     assert Cluster(cluster.registry, weights=flag).master.state.weights == {"a": 5.0, "c": 3.0}
 
@@ -261,7 +261,9 @@ def test_the_weights_of_the_flag_survive_a_failover_after_an_operator_has_set_an
 def test_nothing_is_done_before_it_is_durable() -> None:
     cluster, seen = Cluster(), list[int]()
     cluster.holds_writes = True
-    cluster.master.commit(cluster.master.weights.update([WeightInfo(role="a", weight=2.5)]), lambda: seen.append(1))
+    cluster.master.commit(
+        cluster.master.weights.prepare_update([WeightInfo(role="a", weight=2.5)]), lambda: seen.append(1)
+    )
     assert not cluster.master.weights.infos()
     cluster.write()
     assert cluster.master.weights.infos()

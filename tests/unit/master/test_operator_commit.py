@@ -28,7 +28,7 @@ def test_a_change_waits_for_that_of_a_client_that_has_disconnected():
 
     def decide():
         weights_seen.append(dict(cluster.master.state.weights))
-        return cluster.master.weights.update([WeightInfo(role="a", weight=2.0)])
+        return cluster.master.weights.prepare_update([WeightInfo(role="a", weight=2.0)])
 
     async def scenario():
         context = make_context(cluster)
@@ -51,7 +51,7 @@ def test_a_refused_change_does_not_block_the_next():
     context = make_context(cluster)
 
     def set_weight(weight):
-        return context.commit(lambda: cluster.master.weights.update([WeightInfo(role="a", weight=weight)]))
+        return context.commit(lambda: cluster.master.weights.prepare_update([WeightInfo(role="a", weight=weight)]))
 
     async def scenario():
         with pytest.raises(Refusal):

@@ -9,5 +9,5 @@ from mesosctl.operations.backup import sealed
 def cheap_passphrases():
     """The real cost is part of the format, so the recorded backups of tests/unit/compatibility still check it."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sealed, "COST", 2)
+        patch.setattr(sealed, "SCRYPT_COST", 2)
         yield

@@ -227,7 +227,9 @@ def test_a_restore_needs_consent_to_start_empty_what_a_partial_backup_lacks(worl
     empty = instances.find_instances_starting_empty(archive.unsaved, archive.data, Data({}, {}), on_agents)
     assert empty == [UnsavedInstance(app="/etcd/e1", instance=empty[0].instance, host="a1", reason="unavailable")]
 
-    plan = restore.RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[], unsaved=empty)
+    plan = restore.RestorePlan(
+        resumed=False, others=[], lost=trees.RestoreLosses((), ()), empty_volumes=[], unsaved=empty
+    )
     with pytest.raises(RefusedError, match="--accept empty-volumes"):
         restore.check_lost(plan, Accepted(["lost-volumes"]), "today")
     restore.check_lost(plan, Accepted(["empty-volumes"]), "today")

@@ -89,7 +89,7 @@ def test_what_would_be_lost_is_named() -> None:
 
 
 def test_each_loss_has_to_be_accepted() -> None:
-    lost = trees.Lost(("/new", "/web"), ("quota of dev",))
+    lost = trees.RestoreLosses(("/new", "/web"), ("quota of dev",))
     with pytest.raises(
         RefusedError,
         match=r"/new, /web .*\n.*\n.*--accept lost-apps .*\n.*quota of dev .*\n.*\n.*--accept lost-settings",
@@ -105,7 +105,9 @@ def test_each_loss_has_to_be_accepted() -> None:
         "yesterday",
     )
     check_lost(
-        RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[]), Accepted(), "yesterday"
+        RestorePlan(resumed=False, others=[], lost=trees.RestoreLosses((), ()), empty_volumes=[]),
+        Accepted(),
+        "yesterday",
     )
 
 

@@ -96,7 +96,7 @@ def test_restore_needs_the_same_kind_of_marathon(monkeypatch, distribution, own_
 def test_exec_needs_ssh_only_for_docker_tasks_of_other_agents(monkeypatch):
     instance = SimpleNamespace(task="web.1", tasks=["web.1"], containers=(), short="1", host="h1")
     app = SimpleNamespace(id="/web", instances=[instance], instance=lambda name: instance)
-    monkeypatch.setattr(app_exec, "find", lambda *_: None)
+    monkeypatch.setattr(app_exec, "find_app_or_pod", lambda *_: None)
     monkeypatch.setattr(app_exec.specs, "state_of", lambda *_: app)
 
     def entered(distribution, container_type):

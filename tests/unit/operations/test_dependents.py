@@ -221,7 +221,7 @@ def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, mo
 
 @pytest.mark.parametrize(("tasks", "restarts"), [(("web.1",), 0), ((), 1)])
 def test_docker_keeps_its_tasks_if_marathon_was_silent_from_the_start(monkeypatch, tasks, restarts):
-    monkeypatch.setattr(listing, "has_run", lambda context: True)
+    monkeypatch.setattr(listing, "was_marathon_ever_started", lambda context: True)
     monkeypatch.setattr(listing, "select_marathon_hosts", lambda context, without: [])
     monkeypatch.setattr(docker_tasks, "wait_until", lambda condition, **_: condition())
     context, host, restart = Mock(), Mock(), Mock()

@@ -51,13 +51,13 @@ def app(**fields):
     return {"app:/db": "v1", "app:/db@v1": parse_app({"id": "/db", "cmd": "true", **fields})}
 
 
-def arrival(cluster, values, saved=()):
+def migration(cluster, values, saved=()):
     return outgrowing.adapt_backup(cluster, Data(nodes({}), nodes(values)), saved, outgrowing.OldLogins())
 
 
 def test_nothing_that_acts_by_itself_arrives_active(cluster):
     values = {"job:dump": JOB, "job-state:dump": {"active": [{"id": "1"}]}, "subscribers": ["http://lb.invalid"]}
-    arrived = arrival(cluster, values)
+    arrived = migration(cluster, values)
     records = trees.decode_records(arrived.data)
     assert records["job:dump"]["schedules"] == [{"id": "a", "cron": "* * * * *", "enabled": False}]
     assert (arrived.unscheduled, trees.list_active_runs(arrived.data), "subscribers" in records) == (
@@ -70,7 +70,7 @@ def test_nothing_that_acts_by_itself_arrives_active(cluster):
 def test_a_plain_app_and_a_plain_pod_arrive_as_they_are(cluster):
     container = {"name": "a", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "true"}}}
     values = app() | {"pod:/p": "v1", "pod:/p@v1": parse_pod({"id": "/p", "containers": [container]})}
-    arrived = arrival(cluster, values)
+    arrived = migration(cluster, values)
     assert arrived.data == Data({}, nodes(values))
     assert [refusal.id for refusal in arrived.find_refusals()] == ["gained-rights"]
 
@@ -86,7 +86,7 @@ def test_a_plain_app_and_a_plain_pod_arrive_as_they_are(cluster):
     ],
 )
 def test_what_will_not_work_is_listed(cluster, fields, said, suspended):
-    arrived = arrival(cluster, app(**fields) | {"instance:db": INSTANCE})
+    arrived = migration(cluster, app(**fields) | {"instance:db": INSTANCE})
     assert any(said in difference.what and difference.names == ["/db"] for difference in arrived.lost_features)
     assert (
         trees.decode_records(arrived.data)["app:/db@v1"]["instances"]
@@ -98,16 +98,16 @@ def test_what_will_not_work_is_listed(cluster, fields, said, suspended):
 def test_a_command_that_loses_the_proxy_is_listed(tmp_path):
     (tmp_path / "inventory.yaml").write_text(f"{INVENTORY}proxy: http://proxy.invalid:8080/\n")
     cluster = load_inventory(tmp_path / "inventory.yaml")
-    assert "proxy's variables" in str(arrival(cluster, app()).lost_features[0])
-    assert not arrival(cluster, app(container=DOCKER)).lost_features
+    assert "proxy's variables" in str(migration(cluster, app()).lost_features[0])
+    assert not migration(cluster, app(container=DOCKER)).lost_features
 
 
 def test_a_container_that_loses_its_user_is_listed(cluster):
-    assert "may be root" in str(arrival(cluster, app(container=DOCKER, user="nobody")).gained_rights[0])
+    assert "may be root" in str(migration(cluster, app(container=DOCKER, user="nobody")).gained_rights[0])
 
 
 def test_an_app_that_arrives_stopped_still_gets_its_data(cluster):
-    arrived = arrival(cluster, app(container=DOCKER, **SECRET) | {"instance:db": RESIDENT}, [SAVED])
+    arrived = migration(cluster, app(container=DOCKER, **SECRET) | {"instance:db": RESIDENT}, [SAVED])
     fitted = instances.fit_instances(arrived.data, EMPTY, trees.NOT_ASKED, instances.Filling(reason="it", saved={"db"}))
     instance = trees.decode_records(fitted)["instance:db"]
     assert (instance["goal"], instance["hold"], "task" in instance) == ("Stopped", {"reason": "it"}, False)
@@ -143,13 +143,13 @@ def test_a_running_task_stays_although_apaches_masters_list_no_agents():
 
 
 def test_a_risk_is_listed_but_need_not_be_accepted(cluster):
-    arrived = arrival(cluster, app(container=DOCKER))
+    arrived = migration(cluster, app(container=DOCKER))
     assert [(risk.names, "`exec`" in risk.what) for risk in arrived.risks] == [(["/db"], True)]
     assert [refusal.id for refusal in arrived.find_refusals()] == ["gained-rights"]
 
 
 def test_each_obstacle_is_listed_once(cluster):
-    arrived = arrival(cluster, app(container=DOCKER, user="1001", **SECRET))
+    arrived = migration(cluster, app(container=DOCKER, user="1001", **SECRET))
     assert len([difference for difference in arrived.lost_features if "would be empty" in difference.what]) == 1
     assert any("name of an account" in difference.what for difference in arrived.lost_features)
 

@@ -35,7 +35,7 @@ DB = {"id": "/db", "cmd": "run", "container": {"type": "MESOS", "volumes": [VOLU
 def backup(name: str) -> Contents:
     path = recorded.FOLDER / LATEST / name
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(sealed, "COST", RELEASED_COST)
+        patch.setattr(sealed, "SCRYPT_COST", RELEASED_COST)
         return contents.read(sealed.read(path), Secret("test", recorded.PASSPHRASE), path)
 
 
@@ -156,11 +156,14 @@ def test_with_an_earlier_marathon_an_app_whose_host_is_lost_must_be_suspended_fi
 
 
 def test_an_app_counts_as_unfinished_only_until_it_has_run():
-    waiting, never_run = comeback.make_comeback(dict(DB), (), is_never_root=True).suspended, resident("a", stopped=True)
+    waiting, never_run = (
+        comeback.make_comeback(dict(DB), (), is_never_root=True).suspended_definition,
+        resident("a", stopped=True),
+    )
     assert comeback.is_unfinished(waiting, [never_run])
     assert not comeback.is_unfinished(waiting, [structs.replace(never_run, incarnation=2)])
     assert not comeback.is_unfinished({**waiting, "labels": {}}, [never_run])
-    assert comeback.resume_comeback(waiting, {"instances": 3}).final == {**DB, "instances": 3, "labels": {}}
+    assert comeback.resume_comeback(waiting, {"instances": 3}).final_definition == {**DB, "instances": 3, "labels": {}}
 
 
 @pytest.mark.parametrize(

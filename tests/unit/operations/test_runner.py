@@ -269,7 +269,7 @@ class Scripted(Operation):
 
 
 def bootstrap(context):
-    context.apply_steps(workflow.steps_for(context.limit))
+    context.apply_steps(workflow.build_bootstrap_steps(context.limit))
 
 
 @pytest.fixture

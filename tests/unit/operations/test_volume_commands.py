@@ -11,7 +11,7 @@ from mesosctl.cli.output.tasks_and_volumes import describe_trash_fate, format_re
 from mesosctl.clients.trash import DeletedEntry, Holdings, Trash
 from mesosctl.clients.volumes import Task
 from mesosctl.facts.mesos import MesosFacts
-from mesosctl.operations.backup.trees import Lost
+from mesosctl.operations.backup.trees import RestoreLosses
 from mesosctl.operations.recovery.orphaned_workloads import Losses
 from mesosctl.operations.recovery.restore import RestorePlan
 from mesosctl.operations.storage import kept_volumes
@@ -91,7 +91,7 @@ def test_every_plan_has_a_caveat_for_the_trash_of_a_filling_disk(mesosctl, agent
     report(agents, trashed(**disk), volume)
     losses = Losses(volumes=(volume,), trash={"a1": "7days"}, trash_caveats={volume.id: volume.trash_caveat()})
     restore = RestorePlan(
-        resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], cost=FillCost(replaced=[volume])
+        resumed=False, others=[], lost=RestoreLosses((), ()), empty_volumes=[], cost=FillCost(replaced=[volume])
     )
     plans = (
         mesosctl("volume restore db --replace -n", 2).out,
@@ -134,7 +134,7 @@ def test_all_volumes_that_a_restore_fills_count_against_the_room_for_the_trash(s
     volumes = tuple(live(app, trash_room=1000) for app in ("/db", "/other"))
     fills = [Fill(size=saved_bytes, volume_id=volume.id) for volume in volumes]
     cost = estimate(fills, [Holdings("a1", volumes=volumes)])
-    plan = RestorePlan(resumed=False, others=[], lost=Lost((), ()), empty_volumes=[], cost=cost)
+    plan = RestorePlan(resumed=False, others=[], lost=RestoreLosses((), ()), empty_volumes=[], cost=cost)
     assert plan.trash_keeps_replaced("/db") is is_kept
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.clients.trash import volume_holders
+from mesosctl.clients.trash import find_executors_by_volume
 from mesosctl.clients.volumes import Volume
 from mesosctl.operations.storage.volume_swap import SET_ASIDE, Swap, list_host_accounts, place_of_previous
 from tests import needs
@@ -120,5 +120,5 @@ def test_apaches_state_shows_which_executor_holds_a_volume():
     running, ended = ({"task_id": {"value": id}, **holding("of db")} for id in ("db.2", "db.1"))
     pod = {"executor_info": {"executor_id": {"value": "pod.1"}, **holding("of pod")}}
     tasks = {"launched_tasks": [running], "completed_tasks": [ended]}
-    holders = volume_holders({"get_tasks": tasks, "get_executors": {"executors": [pod]}})
+    holders = find_executors_by_volume({"get_tasks": tasks, "get_executors": {"executors": [pod]}})
     assert holders == {"of db": ("db.2",), "of pod": ("pod.1",)}

@@ -123,7 +123,7 @@ def removed(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[str]:
     names: list[str] = []
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
     monkeypatch.setattr(program, "on_signals", lambda handler: None)
-    monkeypatch.setattr(lab, "labs", lambda: [SimpleNamespace(name="mine")])
+    monkeypatch.setattr(lab, "list_labs", lambda: [SimpleNamespace(name="mine")])
     monkeypatch.setattr(lab, "up", lambda name, *arguments: SimpleNamespace(name=name))
     monkeypatch.setattr(lab, "down", names.append)
     return names
@@ -183,7 +183,7 @@ def test_a_machine_that_cannot_have_labs(
     def refuse() -> None:
         raise RefusedError("a lab needs root", fix="run it with sudo")
 
-    monkeypatch.setattr(lab, "labs", refuse)
+    monkeypatch.setattr(lab, "list_labs", refuse)
     assert ends(monkeypatch, GOOD) == End.TROUBLE
     assert capsys.readouterr().err == "error: a lab needs root\n  run it with sudo\n"
     assert not removed

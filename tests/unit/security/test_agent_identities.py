@@ -275,7 +275,7 @@ SHARING, OWN = state(uses_shared=True), state(uses_own=True)
     ],
 )
 def test_masters_accept_whatever_an_agent_uses_or_may_use(declare, facts, updated, principal, is_accepted):
-    cluster = shared_login.keep_while_needed(declare(), facts, updated)
+    cluster = shared_login.keep_shared_login_while_needed(declare(), facts, updated)
     assert credential(cluster, "a1")[0] == principal
     assert ("agent" in logins(cluster, "m1", "master", facts.get("m1"))) == is_accepted
 

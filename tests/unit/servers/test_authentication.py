@@ -15,7 +15,7 @@ from mesosctl.runtime.agent import security as agent_security
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.http.authentication import Access, access_of
+from mesosctl.runtime.http.authentication import Realm, find_realm
 from mesosctl.runtime.http.credentials import read_credential, read_credentials
 from mesosctl.runtime.http.logins import Logins
 from mesosctl.runtime.master.security import build_authentication, load_logins
@@ -68,31 +68,31 @@ def test_basic(header: str | None, name: str | None) -> None:
     ("path", "access"),
     [
         ("/health", None),
-        ("/page/made-up-tomorrow", Access.WRITE),
-        ("/system/stats.json", Access.READ),
-        ("/page/agents/{id}/api/v1", Access.WRITE),
+        ("/page/made-up-tomorrow", Realm.WRITE),
+        ("/system/stats.json", Realm.READ),
+        ("/page/agents/{id}/api/v1", Realm.WRITE),
         ("/version", None),
         ("/redirect", None),
         ("/", None),
         ("/page/{name}", None),
-        ("/page/agents/{id}/{path}", Access.READ),
-        ("/state", Access.READ),
-        ("/state.json", Access.READ),
-        ("/files/read", Access.READ),
-        ("/metrics/snapshot", Access.READ),
-        ("/maintenance/status", Access.READ),
-        ("/maintenance/schedule", Access.WRITE),
-        ("/api/v1", Access.WRITE),
-        ("/quota/{role}", Access.WRITE),
-        ("/logging/toggle", Access.WRITE),
-        ("/api/v1/scheduler", Access.SCHEDULER),
-        ("/api/v1/executor", Access.EXECUTOR),
-        ("/internal/agent", Access.AGENT),
-        ("/made-up-tomorrow", Access.WRITE),
+        ("/page/agents/{id}/{path}", Realm.READ),
+        ("/state", Realm.READ),
+        ("/state.json", Realm.READ),
+        ("/files/read", Realm.READ),
+        ("/metrics/snapshot", Realm.READ),
+        ("/maintenance/status", Realm.READ),
+        ("/maintenance/schedule", Realm.WRITE),
+        ("/api/v1", Realm.WRITE),
+        ("/quota/{role}", Realm.WRITE),
+        ("/logging/toggle", Realm.WRITE),
+        ("/api/v1/scheduler", Realm.SCHEDULER),
+        ("/api/v1/executor", Realm.EXECUTOR),
+        ("/internal/agent", Realm.AGENT),
+        ("/made-up-tomorrow", Realm.WRITE),
     ],
 )
-def test_the_realms_of_paths(path: str, access: Access | None) -> None:
-    assert access_of(path, "master") is access
+def test_the_realms_of_paths(path: str, access: Realm | None) -> None:
+    assert find_realm(path, "master") is access
 
 
 def test_files_of_credentials(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

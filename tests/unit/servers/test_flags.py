@@ -233,7 +233,7 @@ OWN_DEFAULTS = {"agent": {"reconfiguration_policy": "any"}, "master": {}}
 
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> None:
-    defaults = {name: flag.default for name, flag in (flags.accepted_declarations() | flags.declarations()).items()}
+    defaults = {name: flag.default for name, flag in (flags.ignored_declarations() | flags.declarations()).items()}
     for name, kind in load_mesos_flags(program).items():
         default = None if name in CLUSTERD_FLAGS else defaults[name]
         if default is not None and kind in KINDS:

@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime.http import answers, long_bodies, operator_calls, pieces
-from mesosctl.runtime.http.pieces import Later, SharedResponses, json_parts, map_at_once, map_in_turns
+from mesosctl.runtime.http.pieces import LazyList, SharedResponses, json_parts, map_at_once, map_in_turns
 from mesosctl.runtime.master.views import tasks
 from mesosctl.runtime.master.views.overview import make_state_view
 from mesosctl.runtime.protocol.codec import MediaType
@@ -27,7 +27,7 @@ def squares(listed: Any, numbers: list[int]) -> object:
 def test_pieces_make_the_same_bytes(count: int, seconds: float, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pieces, "PIECE_SECONDS", seconds)
     numbers = [*range(count)]
-    made = asyncio.run(json_parts(squares(Later, numbers)))  # type: ignore[arg-type]
+    made = asyncio.run(json_parts(squares(LazyList, numbers)))  # type: ignore[arg-type]
     assert b"".join(made) == msgspec.json.encode(squares(map_at_once, numbers))
 
 
@@ -37,7 +37,7 @@ def test_a_list_in_an_entry_of_another_is_written_in_pieces_too(monkeypatch: pyt
     def nested(listed: Any) -> object:
         return listed(lambda count: {"items": listed(str, range(count)), "after": count}, [0, 1000, *range(12)])
 
-    made = asyncio.run(json_parts(nested(Later)))
+    made = asyncio.run(json_parts(nested(LazyList)))
     assert b"".join(made) == msgspec.json.encode(nested(map_at_once))
     assert max(map(len, made)) < 100
 
@@ -70,20 +70,20 @@ def test_requests_during_an_answer_share_the_next_one(monkeypatch: pytest.Monkey
 
     def view() -> object:
         views.append(len(numbers))
-        return Later(int, numbers)
+        return LazyList(int, numbers)
 
     async def scenario() -> None:
         shared = SharedResponses()
-        first = asyncio.ensure_future(shared.answer("k", view))
+        first = asyncio.ensure_future(shared.get_json("k", view))
         while not views:
             await asyncio.sleep(0)
         numbers.append(4)
-        others = [asyncio.ensure_future(shared.answer("k", view)) for _ in range(3)]
+        others = [asyncio.ensure_future(shared.get_json("k", view)) for _ in range(3)]
         others.pop().cancel()  # one goes away
         assert b"".join((await first).json) == b"[1,2,3]"
         assert [b"".join(each.json) for each in await asyncio.gather(*others)] == [b"[1,2,3,4]"] * 2
         assert views == [3, 4]
-        assert b"".join((await shared.answer("k", view)).json) == b"[1,2,3,4]"
+        assert b"".join((await shared.get_json("k", view)).json) == b"[1,2,3,4]"
 
     asyncio.run(scenario())
 
@@ -138,7 +138,7 @@ def test_a_piece_has_few_entries_if_they_take_long(monkeypatch: pytest.MonkeyPat
             most = max(most, len(seen) - before)
 
     async def scenario() -> None:
-        made = asyncio.create_task(json_parts([Later(seen.append, range(95)), Later(seen.append, range(95))]))
+        made = asyncio.create_task(json_parts([LazyList(seen.append, range(95)), LazyList(seen.append, range(95))]))
         await other(made)
 
     asyncio.run(scenario())
@@ -153,7 +153,7 @@ def test_a_list_is_settled_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     before = sorted(framework.tasks)
 
     async def scenario() -> bytes:
-        made = asyncio.create_task(json_parts(make_state_view(state, {}, None, Later)))
+        made = asyncio.create_task(json_parts(make_state_view(state, {}, None, LazyList)))
         for _ in range(5):
             await asyncio.sleep(0)
         for task in [*framework.tasks.values()][::2]:
@@ -167,13 +167,13 @@ def test_a_list_is_settled_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_equal_calls_share_an_answer(monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[str] = []
-    long = operator_calls.message_parts
+    long = operator_calls.encode_message_in_parts
 
     async def counted(message: Any, media: MediaType) -> Any:
         made.append(message.type)
         return await long(message, media)
 
-    monkeypatch.setattr(operator_calls, "message_parts", counted)
+    monkeypatch.setattr(operator_calls, "encode_message_in_parts", counted)
 
     async def scenario(running: Running) -> None:
         await running.register()

@@ -175,7 +175,7 @@ class AgentProcess(Process):
                 self._check_use()
             return
         updates = self.agent.registry.updates
-        is_awaited = updates.awaits(message.framework_id, message.task_id, message.uuid)
+        is_awaited = updates.is_awaiting_acknowledgement(message.framework_id, message.task_id, message.uuid)
         framework = self.agent.registry.frameworks.get(message.framework_id.value)
         self.agent.handle_master_message(message)
         if is_awaited:

@@ -246,6 +246,6 @@ class _ManyTasks:
     def _stop_if_done(self) -> None:
         if not any(life.is_alive for life in self._lives.values()) and (
             self._stopping
-            or (not self._reports.waiting and self._container.world.chance(self._container.ends_when_idle))
+            or (not self._reports.has_unacknowledged and self._container.world.chance(self._container.ends_when_idle))
         ):
             self._container.after(0, lambda: self._container.exit(0))

@@ -66,7 +66,7 @@ def _operate(cluster: Cluster, leader: MasterProcess) -> None:
         if framework.over and framework.id and framework.id.value in master.state.frameworks:
             master.teardown(framework.id.value)  # removed by an earlier master, it is not remembered as over
     if down := master.maintenance.build_status().down_machines:
-        master.commit(master.maintenance.stop(down))
+        master.commit(master.maintenance.bring_up(down))
     elif master.maintenance.build_schedule().windows:
         master.commit(master.maintenance.update(Schedule()))
     for agent in [*master.state.agents.values()]:

@@ -344,7 +344,7 @@ def _amount(left: Resources, kind: object, wanted: int) -> Resources:
 
 def _reservation(left: Resources, role: str) -> list[Offer.Operation]:
     """Reserve some of what is not reserved, or give back what is."""
-    dynamic = left.filter(lambda kind: kind.dynamic and not kind.volume)
+    dynamic = left.filter(lambda kind: kind.is_dynamically_reserved and not kind.is_persistent_volume)
     if dynamic:
         return [_Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.to_messages()))]
     free = left.select_unreserved().filter(lambda kind: kind.name in ("cpus", "mem"))

@@ -10,7 +10,7 @@ import pytest
 from mesosctl.runtime.balancing.backends import select_upstreams
 from mesosctl.runtime.marathon.core import instance_lifecycle
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
-from mesosctl.runtime.marathon.core.host_sight import HostSight
+from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.shared.marathon_model.ingress import Upstream
 from tests.unit.simulation.lost_site import MakeSite, Site, make_site
@@ -146,7 +146,7 @@ def test_the_clients_notice_a_broken_rule(make_site: MakeSite, monkeypatch: pyte
     if mistake == "forgetting":
         monkeypatch.setattr(instance_lifecycle, "REMEMBER_SECONDS", 0.0)
     else:
-        monkeypatch.setattr(HostSight, "check", lambda self, instance, then: then(True))
+        monkeypatch.setattr(HostReachability, "check", lambda self, instance, then: then(True))
     site, clients = start(make_site)
     cut(site, clients, ["h0", "h1", "h2"])
     with pytest.raises(ViolationError):

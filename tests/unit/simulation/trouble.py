@@ -210,7 +210,7 @@ def _maintain(cluster: Cluster) -> None:
 def _machines_down(cluster: Cluster) -> None:
     def work(master, agent) -> None:
         machines = tuple(each.id for each in master.maintenance.build_status().draining_machines[:1])
-        master.commit(master.maintenance.start(machines))
+        master.commit(master.maintenance.take_down(machines))
 
     _operate(cluster, work)
 
@@ -218,7 +218,9 @@ def _machines_down(cluster: Cluster) -> None:
 def _machines_up(cluster: Cluster) -> None:
     _operate(
         cluster,
-        lambda master, agent: master.commit(master.maintenance.stop(master.maintenance.build_status().down_machines)),
+        lambda master, agent: master.commit(
+            master.maintenance.bring_up(master.maintenance.build_status().down_machines)
+        ),
     )
 
 
@@ -230,7 +232,7 @@ def _reserve(cluster: Cluster) -> None:
         agent = master.state.agents.get(agent_id)
         if agent is None:
             return
-        dynamic = agent.total.filter(lambda kind: kind.dynamic and not kind.volume)
+        dynamic = agent.total.filter(lambda kind: kind.is_dynamically_reserved and not kind.volume)
         disk, volumes = dynamic.select_by_name("disk"), agent.total.persistent_volumes()
         choice = world.random.random()
         if volumes and choice < 0.4:

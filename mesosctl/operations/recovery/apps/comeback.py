@@ -77,7 +77,7 @@ class Comeback:
         return specs.instances_of(self.definition)
 
     @property
-    def suspended(self) -> Spec:
+    def suspended_definition(self) -> Spec:
         """The definition for creating the app: without instances, and labelled as an unfinished restore."""
         labels = {**specs.labels_of(self.definition), SUSPENDED: BY_RESTORE}
         if self.is_never_root:
@@ -85,7 +85,7 @@ class Comeback:
         return {**specs.with_instances(self.definition, 0), "labels": labels}
 
     @property
-    def final(self) -> Spec:
+    def final_definition(self) -> Spec:
         """The definition that the app has after the restore."""
         return specs.with_instances(self.definition, 0) if self.obstacle else self.definition
 
@@ -158,7 +158,9 @@ def validate_comebacks(
     """
     if not comebacks:
         return Verdict()
-    plan = _make_release([*groups, *(comeback.final for comeback in comebacks)], WaitOptions()).plan(connection)
+    plan = _make_release([*groups, *(comeback.final_definition for comeback in comebacks)], WaitOptions()).plan(
+        connection
+    )
 
     fields_with_coming_secret = {
         (comeback.id, field)
@@ -186,13 +188,15 @@ def validate_comebacks(
 
 def create_suspended(connection: ClusterConnection, comebacks: Sequence[Comeback], groups: Sequence[Spec]) -> None:
     """Create the missing groups, and the missing apps without instances."""
-    if definitions := [*groups, *(comeback.suspended for comeback in comebacks if not comeback.exists)]:
+    if definitions := [*groups, *(comeback.suspended_definition for comeback in comebacks if not comeback.exists)]:
         _apply_release(connection, _make_release(definitions, WaitOptions(stable=0)), lambda event: None)
 
 
 def start_apps(connection: ClusterConnection, comebacks: Sequence[Comeback], emit: EmitAppEvent) -> None:
     """Start the apps in the order of their dependencies, and wait until they work."""
-    if definitions := [comeback.final for comeback in comebacks if comeback.obstacle is not Obstacle.NO_AGENT]:
+    if definitions := [
+        comeback.final_definition for comeback in comebacks if comeback.obstacle is not Obstacle.NO_AGENT
+    ]:
         _apply_release(connection, _make_release(definitions, WaitOptions()), emit)
 
 

@@ -118,7 +118,7 @@ class RestoreAppsPlan(Plan):
     """
     verdict: Verdict = field(default_factory=Verdict)
     """The warnings from Marathon's dry run of the missing apps' definitions."""
-    arrival: outgrowing.Arrival | None = None
+    migration: outgrowing.AdaptedBackup | None = None
     """What will work differently, if the backup comes from mesosctl's own Mesos and the cluster runs another Mesos."""
     is_marathon_current: bool = True
     """False if Marathon is too old for a complete restore.
@@ -142,7 +142,7 @@ class RestoreAppsPlan(Plan):
         used = {name for app in filled for name in comeback.find_secret_names(app.definition).values()}
         return [secret.name for secret in self.secrets if secret.state is SecretState.DIFFERS and secret.name in used]
 
-    def is_within_reach(self, entry: StoredVolume) -> bool:
+    def stays_restorable(self, entry: StoredVolume) -> bool:
         """Whether `mesosctl volume restore` can still give this trashed volume back to its app after this restore.
 
         A volume in the trash cannot leave its disk. So if the app is refilled, the app must have a volume on the same
@@ -203,9 +203,10 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             volume_users = VolumeUsers.ask(context, measure_holdings(context) if has_volumes else ())
 
             comebacks = self._plan_comebacks(selected, present, volume_users)
-            arrival = self._adapt_if_outgrowing(context, selected, comebacks)
+            migration = self._adapt_if_outgrowing(context, selected, comebacks)
             apps = [
-                self._plan_app(context, app, comebacks.get(app.id), present, volume_users, arrival) for app in selected
+                self._plan_app(context, app, comebacks.get(app.id), present, volume_users, migration)
+                for app in selected
             ]
 
             # Note the apps that have lost a volume since the backup was made, unless they are refilled anyway.
@@ -241,7 +242,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
             endangered=cost.endangered,
             newer=self._find_newer_data(selected, volume_users),
             verdict=verdict,
-            arrival=arrival,
+            migration=migration,
             is_marathon_current=is_marathon_current,
         )
 
@@ -277,7 +278,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
 
     def _adapt_if_outgrowing(
         self, context: ClusterReader, selected: Sequence[SavedApp], comebacks: Mapping[str, Comeback]
-    ) -> outgrowing.Arrival | None:
+    ) -> outgrowing.AdaptedBackup | None:
         """Return what will work differently for the missing apps on this cluster's Mesos.
 
         A cluster is "outgrowing" mesosctl's own Mesos if it restores a backup from that Mesos into another
@@ -307,13 +308,13 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
         app_comeback: Comeback | None,
         present: Mapping[str, Spec],
         users: VolumeUsers,
-        arrival: outgrowing.Arrival | None,
+        migration: outgrowing.AdaptedBackup | None,
     ) -> AppPlan:
         """Plan the restore of one app. `app_comeback` is None if the app exists and keeps its definition."""
         if app_comeback is None:
             return self._plan_existing(context, app, present[app.id], users)
 
-        app_comeback = replace(app_comeback, obstacle=_find_obstacle(context, app, app_comeback, arrival))
+        app_comeback = replace(app_comeback, obstacle=_find_obstacle(context, app, app_comeback, migration))
         # `app.instances` are the instances whose volumes are in the backup.
         needs_refill = app.instances and app_comeback.obstacle is not Obstacle.NO_AGENT
         refill_plan = _plan_refill(context, app, app_comeback.definition, users, is_new=True) if needs_refill else None
@@ -362,7 +363,7 @@ class RestoreApps(Operation[RestoreAppsPlan, Outcome]):
     def check(self, plan: RestoreAppsPlan, context: ClusterReader) -> None:
         """Refuse every loss and risk of the plan that the operator has not accepted."""
         problems = [
-            *(plan.arrival.find_refusals() if plan.arrival else ()),
+            *(plan.migration.find_refusals() if plan.migration else ()),
             *_check_endangered_trash(plan),
             *_check_room_for_previous_data(plan),
             *_check_lost_volumes(plan),
@@ -480,7 +481,7 @@ def _parse_definition(definition: Spec) -> RunSpec:
 
 
 def _find_obstacle(
-    context: ClusterReader, app: SavedApp, app_comeback: Comeback, arrival: outgrowing.Arrival | None
+    context: ClusterReader, app: SavedApp, app_comeback: Comeback, migration: outgrowing.AdaptedBackup | None
 ) -> Obstacle | None:
     """Return why a missing app must come back without instances, or None if it can start."""
     if app.lacks_data:
@@ -488,7 +489,7 @@ def _find_obstacle(
     needs_agent = app.instances or specs.instances_of(app_comeback.definition)
     if needs_agent and not fill_cost.list_possible_hosts(context.cluster, app_comeback.definition):
         return Obstacle.NO_AGENT
-    return Obstacle.OTHER_MESOS if arrival and app.id in arrival.suspended else None
+    return Obstacle.OTHER_MESOS if migration and app.id in migration.suspended else None
 
 
 def _list_previous_data(context: ClusterReader, apps: Sequence[AppPlan], cost: FillCost) -> list[PreviousData]:

@@ -27,7 +27,7 @@ MB = 2**20
 Json = dict[str, Any]
 
 
-class Holding(msgspec.Struct, frozen=True):
+class AllocatedResources(msgspec.Struct, frozen=True):
     """The resources of a container, summed over its executor and tasks, and any higher limits that the tasks set.
 
     Memory and disk are in bytes.
@@ -47,11 +47,11 @@ class Holding(msgspec.Struct, frozen=True):
     """
 
 
-def compute_holding(executor: ExecutorRecord) -> Holding:
+def compute_allocated_resources(executor: ExecutorRecord) -> AllocatedResources:
     """Return the resources and limits of an executor's container, with its current tasks."""
     held = executor.sum_resources()
     memory_limit_mb = _sum_limits(executor, "mem")
-    return Holding(
+    return AllocatedResources(
         cpus=held.scalar("cpus"),
         memory=int(held.scalar("mem") * MB),
         disk=int(held.scalar("disk") * MB),
@@ -61,10 +61,10 @@ def compute_holding(executor: ExecutorRecord) -> Holding:
     )
 
 
-def compute_nested_holding(resources: Resources, limits: Mapping[str, Value.Scalar]) -> Holding:
+def compute_nested_resources(resources: Resources, limits: Mapping[str, Value.Scalar]) -> AllocatedResources:
     """Return the resources and limits of a nested container that has cgroups of its own."""
     memory_limit_mb = limit_of(limits, "mem")
-    return Holding(
+    return AllocatedResources(
         cpus=resources.scalar("cpus"),
         memory=int(resources.scalar("mem") * MB),
         disk=int(resources.scalar("disk") * MB),
@@ -98,7 +98,7 @@ def _sum_limits(executor: ExecutorRecord, name: str) -> float | None:
     return math.fsum(amounts)
 
 
-Limited = Callable[[str, Ending], None]
+LimitExceededCallback = Callable[[str, Ending], None]
 """Called when a container has exceeded a limit and must be destroyed, with the container's id and the reason."""
 
 
@@ -148,7 +148,7 @@ class Isolator:
     The methods of this base class do nothing, so an isolator overrides only the methods that it needs.
     """
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         """Prepare a container before its first process starts.
 
         Returns settings that this process applies to itself, such as the cgroups to join. The keys are fields of
@@ -156,10 +156,10 @@ class Isolator:
         """
         return {}
 
-    def update(self, container_id: str, held: Holding) -> None:
+    def update(self, container_id: str, held: AllocatedResources) -> None:
         """Set the limits to these resources. Raises OSError."""
 
-    def prepare_nested(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
         """Prepare a container that is nested in another. It gets limits of its own if `held` is given.
 
         `name` consists of the ids of the container's parents and its own id, for example `PARENT/nested-CHILD`. Raises
@@ -197,7 +197,7 @@ class Isolator:
         """
         return True
 
-    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+    def adopt(self, executor: ExecutorRecord, held: AllocatedResources) -> None:
         """Take over a container that was prepared before the agent restarted."""
 
     def hand_over(self) -> None:

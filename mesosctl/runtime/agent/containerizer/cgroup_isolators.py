@@ -19,7 +19,7 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, make_used_resource
+from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Isolator, Json, make_used_resource
 from mesosctl.runtime.agent.containerizer.cgroups import NESTED, ContainerGroups
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.process.control_groups import cpu_weight, read_memory_statistics
@@ -40,30 +40,30 @@ class CgroupIsolator(Isolator):
         """`groups` has one item for each controller that the isolator needs, with the main controller first."""
         self._groups = groups
         self._main = groups[0]
-        self._held: dict[str, Holding] = {}
+        self._held: dict[str, AllocatedResources] = {}
         """For each container, the resources that its current limits are based on."""
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         for groups in self._groups:
             groups.create(executor.container_id)
         self.update(executor.container_id, held)
         return {"cgroups": tuple(str(groups.path(executor.container_id)) for groups in self._groups)}
 
-    def update(self, container_id: str, held: Holding) -> None:
-        if self._held.get(container_id) != held and self._main.governs(container_id):
+    def update(self, container_id: str, held: AllocatedResources) -> None:
+        if self._held.get(container_id) != held and self._main.is_controller_enabled_for(container_id):
             self.set_limits(container_id, held, first=container_id not in self._held)
             self._held[container_id] = held
 
-    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: AllocatedResources, *, first: bool) -> None:
         """Write a container's limits to its cgroup. Raises OSError.
 
         `first` is True when the limits are set for the first time, in a newly created group.
         """
 
-    def prepare_nested(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
         # The parent container may have no group for this controller, if the agent had other flags when it started the
         # parent.
-        if held and self._main.path(name).parent.is_dir() and self._main.governs(name):
+        if held and self._main.path(name).parent.is_dir() and self._main.is_controller_enabled_for(name):
             for groups in self._groups:
                 groups.create_limited(name)
             self.set_limits(name, held, first=True)
@@ -81,7 +81,7 @@ class CgroupIsolator(Isolator):
         removed = [groups.remove(container_id) for groups in self._groups]
         return all(removed)
 
-    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+    def adopt(self, executor: ExecutorRecord, held: AllocatedResources) -> None:
         self._held[executor.container_id] = held
 
     def find_orphans(self, container_ids: set[str]) -> set[str]:
@@ -91,7 +91,7 @@ class CgroupIsolator(Isolator):
 class ProcessTracker(CgroupIsolator):
     """Keeps all processes of a container in one cgroup, which they cannot leave by forking or by starting a session."""
 
-    def prepare_nested(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
         # If an older release of the agent started the parent container, the parent has no group to nest this one in.
         if self._main.path(name).parent.is_dir():
             self._main.create(name)
@@ -111,7 +111,7 @@ class CpuIsolator(CgroupIsolator):
         super().__init__(*groups)
         self._enable_cfs = enable_cfs
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         prepared = super().prepare(executor, held)
         # In the slice, a built-in executor gets a higher CPU priority than its task (`runs_first`). The two share one
         # CPU weight and quota, and the executor must send updates and run health checks even while the task uses all of
@@ -119,15 +119,15 @@ class CpuIsolator(CgroupIsolator):
         is_built_in = executor.is_command or executor.info.type is ExecutorInfo.Type.DEFAULT
         return prepared | {"runs_first": is_built_in and self._main.is_in_slice(executor.container_id)}
 
-    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+    def adopt(self, executor: ExecutorRecord, held: AllocatedResources) -> None:
         super().adopt(executor, held)
-        self._help_to_reconnect(executor.container_id)
+        self._raise_limits_for_reconnect(executor.container_id)
 
     def hand_over(self) -> None:
         for container_id in list(self._held):
-            self._help_to_reconnect(container_id)
+            self._raise_limits_for_reconnect(container_id)
 
-    def _help_to_reconnect(self, container_id: str) -> None:
+    def _raise_limits_for_reconnect(self, container_id: str) -> None:
         """Give a container in the slice extra CPU while its executor reconnects to a restarted agent.
 
         The executor has only seconds to reconnect, and a busy task must not starve it meanwhile. In the slice,
@@ -138,7 +138,7 @@ class CpuIsolator(CgroupIsolator):
             with suppress(OSError):
                 self.update(container_id, replace(self._held[container_id], executor_cpus=0.0))
 
-    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: AllocatedResources, *, first: bool) -> None:
         """Set a container's CPU weight from its cpus, and a quota if it has a limit."""
         if self._main.is_in_slice(container_id):
             held = _without_executor_cpus(held)
@@ -181,7 +181,7 @@ class CpuIsolator(CgroupIsolator):
         }
 
 
-def _without_executor_cpus(held: Holding) -> Holding:
+def _without_executor_cpus(held: AllocatedResources) -> AllocatedResources:
     """Return the resources without the CPUs that the agent has added for its command executor.
 
     This makes the task's weight comparable with the weight of a Docker container. The executor adds 0.1 CPUs, so a task
@@ -205,7 +205,7 @@ class MemoryIsolator(CgroupIsolator):
         self._nested: dict[str, list[str]] = {}
         """For each top-level container, the groups of its nested containers that may have limits of their own."""
 
-    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: AllocatedResources, *, first: bool) -> None:
         """Set or raise a container's memory limit, and its swap limit if swap is limited. A limit is never lowered."""
         hard_limit = held.memory_limit if held.memory_limit is not None else held.memory
         amount = None if hard_limit == math.inf else max(int(hard_limit), MIN_MEMORY)
@@ -252,13 +252,13 @@ class MemoryIsolator(CgroupIsolator):
         current = self._main.read(container_id, file_name).strip()
         return current != "max" and (amount is None or amount > int(current))
 
-    def prepare_nested(self, name: str, held: Holding | None) -> None:
+    def prepare_nested(self, name: str, held: AllocatedResources | None) -> None:
         super().prepare_nested(name, held)
         if held:
             top_level_id = name.partition("/")[0]
             self._nested.setdefault(top_level_id, []).append(name)
 
-    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+    def adopt(self, executor: ExecutorRecord, held: AllocatedResources) -> None:
         super().adopt(executor, held)
         if not executor.is_command:
             paths = self._main.path(executor.container_id).glob(f"{NESTED}*")
@@ -322,7 +322,7 @@ class PidsIsolator(CgroupIsolator):
         super().__init__(groups)
         self._max_pids = most
 
-    def set_limits(self, container_id: str, held: Holding, *, first: bool) -> None:
+    def set_limits(self, container_id: str, held: AllocatedResources, *, first: bool) -> None:
         if first and self._max_pids:
             self._main.write(container_id, "pids.max", self._max_pids)
 

@@ -145,7 +145,7 @@ class ContainerGroups:
             return not self._own_parent.joinpath(outermost).is_dir()
         return self._slice.joinpath(f"{self._agent_hash}-{outermost}").is_dir()
 
-    def governs(self, name: str) -> bool:
+    def is_controller_enabled_for(self, name: str) -> bool:
         """Check whether this controller is enabled for a container's group.
 
         The controller may be missing if the agent had other flags when it started the container.

@@ -11,7 +11,7 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, make_used_resource
+from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Isolator, Json, make_used_resource
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.trees import measure_tree
 from mesosctl.runtime.background import keep_running, skip_on_failure
@@ -43,16 +43,16 @@ class DiskIsolator(Isolator):
         self._sandboxes: dict[str, _Sandbox] = {}
         self._measuring_task: asyncio.Task[None] | None = None
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         self.adopt(executor, held)
         return {}
 
-    def adopt(self, executor: ExecutorRecord, held: Holding) -> None:
+    def adopt(self, executor: ExecutorRecord, held: AllocatedResources) -> None:
         self._sandboxes[executor.container_id] = _Sandbox(executor.directory, held.disk)
         if self._measuring_task is None:
             self._measuring_task = keep_running(self._keep_measuring)
 
-    def update(self, container_id: str, held: Holding) -> None:
+    def update(self, container_id: str, held: AllocatedResources) -> None:
         if sandbox := self._sandboxes.get(container_id):
             sandbox.limit = held.disk
 

@@ -22,7 +22,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.container_proxy import read_container_proxy
-from mesosctl.runtime.agent.containerizer.base import MB, Holding, Json, compute_holding
+from mesosctl.runtime.agent.containerizer.base import MB, AllocatedResources, Json, compute_allocated_resources
 from mesosctl.runtime.agent.containerizer.docker_user import choose_unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, find_task_login
 from mesosctl.runtime.agent.containerizer.memory_protection import unprotect_group
@@ -48,10 +48,10 @@ from mesosctl.runtime.docker.cpu_weight import correct_weight
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
     NAME_PREFIX,
-    ContainerPlace,
-    SharedGroup,
+    ContainerSettings,
+    SharedCgroup,
+    build_create_request,
     build_limits,
-    create_request,
     get_docker_info,
 )
 from mesosctl.runtime.docker.engine import Engine, EngineAway, EngineError
@@ -159,7 +159,7 @@ class DockerContainerizer:
         try:
             # A container that could not be killed while the engine was down may still be using this task's volume.
             await self._kill_leftovers()
-            settings = await self._with_log_limits(self._make_place(executor))
+            settings = await self._with_log_limits(self._make_basic_settings(executor))
             settings = msgspec.structs.replace(settings, has_cgroup_v2=(await self._engine_info()).has_cgroup_v2)
             if self._flags.enforce_container_cpus:
                 settings = msgspec.structs.replace(settings, shared_group=await self._find_shared_group())
@@ -170,7 +170,7 @@ class DockerContainerizer:
                 build_task_request(settings, next(executor.tasks()).info)
             else:
                 variables[CUSTOM_EXECUTOR_VARIABLE] = encode(executor.info).decode()
-                create_request(settings, container, executor.info.command or CommandInfo(shell=False))
+                build_create_request(settings, container, executor.info.command or CommandInfo(shell=False))
 
             docker = get_docker_info(container)
             async with self.images.use_image(docker.image, executor.info.framework_id):
@@ -178,14 +178,14 @@ class DockerContainerizer:
 
             if container.type is ContainerInfo.Type.MESOS:
                 settings = await self._with_mesos_defaults(settings, docker.image, executor.user)
-            settings = await self._with_user(settings, container, executor)
+            settings = await self._prepare_user(settings, container, executor)
             variables[DOCKER_SETTINGS_VARIABLE] = msgspec.json.encode(settings).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
 
         self._fork_server.launch(SpawnRequest(executor.container_id, executor.directory, variables))
 
-    def _make_place(self, executor: ExecutorRecord) -> ContainerPlace:
+    def _make_basic_settings(self, executor: ExecutorRecord) -> ContainerSettings:
         """Return the basic settings of an executor's container: name, limits, mounts and variables.
 
         This also writes the files of the container's secret volumes.
@@ -196,7 +196,7 @@ class DockerContainerizer:
             [*executor_resources, *(resource for task in executor.tasks() for resource in task.info.resources)]
         )
 
-        return ContainerPlace(
+        return ContainerSettings(
             socket=self._flags.docker_socket,
             name=f"{NAME_PREFIX}{executor.container_id}",
             sandbox=executor.directory,
@@ -206,7 +206,7 @@ class DockerContainerizer:
             mem=held.scalar("mem"),
             enable_cfs=self._flags.cgroups_enable_cfs,
             binds=tuple(make_volume_binds(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
-            variables=self._shared_variables(executor),
+            variables=self._make_agent_variables(executor),
             secret_files=self._secrets.write(
                 executor.container_id, executor.info.container, user=None, for_docker=True
             ),
@@ -214,7 +214,7 @@ class DockerContainerizer:
             process_limit=self._flags.task_process_limit,
         )
 
-    def _shared_variables(self, executor: ExecutorRecord) -> dict[str, str]:
+    def _make_agent_variables(self, executor: ExecutorRecord) -> dict[str, str]:
         """Return the environment variables that the agent adds to those of the container's command.
 
         These are the variables from the flag `executor_environment_variables`, and the variables for the HTTP proxy. A
@@ -225,7 +225,9 @@ class DockerContainerizer:
         own_names = (variable.name for environment in environments for variable in environment.variables)
         return read_container_proxy([*own_names, *self._configured_variables]) | self._configured_variables
 
-    async def _with_mesos_defaults(self, settings: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
+    async def _with_mesos_defaults(
+        self, settings: ContainerSettings, image: str, user: str | None
+    ) -> ContainerSettings:
         """Return the settings, adjusted for a container of type MESOS that has a Docker image.
 
         Such a container runs as the task's user. Its working directory is the sandbox, unless the image sets a working
@@ -237,9 +239,9 @@ class DockerContainerizer:
             working_directory=await self.engine.get_working_directory(image) or settings.mapped_sandbox,
         )
 
-    async def _with_user(
-        self, settings: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
-    ) -> ContainerPlace:
+    async def _prepare_user(
+        self, settings: ContainerSettings, container: ContainerInfo, executor: ExecutorRecord
+    ) -> ContainerSettings:
         """Work out which user the container runs as, and make that user the owner of the sandbox and the volumes.
 
         Returns the settings, which change only for a "never root" container. Marathon marks a container that way if the
@@ -269,7 +271,7 @@ class DockerContainerizer:
             settings = msgspec.structs.replace(
                 settings, user=str(self._choose_unprivileged_user(preferred_user, accounts, executor))
             )
-        request = create_request(settings, container, command, executor.resources())
+        request = build_create_request(settings, container, command, executor.resources())
         ids = accounts.resolve(request.get("User"))
         if ids is None:
             # The user was not found in the image's accounts. Leave it to the engine to resolve the user, or to report
@@ -282,7 +284,7 @@ class DockerContainerizer:
         # `--close_volumes` locks other accounts out of the volumes, but an image that starts as root may switch to such
         # an account.
         if self._flags.close_volumes and ids.uid == ROOT.uid:
-            _admit_image_accounts(accounts, volumes)
+            _grant_access_to_image_accounts(accounts, volumes)
         return settings
 
     def _choose_unprivileged_user(self, preferred_user: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
@@ -298,7 +300,7 @@ class DockerContainerizer:
                 stderr.write(f"{chosen.remark}\n".encode())
         return chosen.ids
 
-    async def _with_log_limits(self, settings: ContainerPlace) -> ContainerPlace:
+    async def _with_log_limits(self, settings: ContainerSettings) -> ContainerSettings:
         """Return the settings with the agent's limits for the size of logs.
 
         The engine keeps its own copy of a container's output, for `docker logs`. The limits apply to that copy.
@@ -309,14 +311,14 @@ class DockerContainerizer:
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
         return msgspec.structs.replace(settings, log_driver=driver, log_options=options)
 
-    async def _find_shared_group(self) -> SharedGroup | None:
+    async def _find_shared_group(self) -> SharedCgroup | None:
         """Return the systemd slice for tasks as a container's parent cgroup, or None if the engine uses no cgroups.
 
         The engine's two cgroup drivers expect the name of the parent in different forms.
         """
         info = await self._engine_info()
         parent = {"systemd": self._slice, "cgroupfs": f"/{self._slice}"}.get(info.cgroup_driver)
-        return SharedGroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
+        return SharedCgroup(parent, version=2 if info.has_cgroup_v2 else 1) if parent else None
 
     async def _engine_info(self) -> EngineInfo:
         if self._clock.monotonic() > self._info_until:
@@ -399,9 +401,11 @@ class DockerContainerizer:
 
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # a command executor has only one task, so its resources never change
-            self._run_in_background(self._update(f"{NAME_PREFIX}{executor.container_id}", compute_holding(executor)))
+            self._run_in_background(
+                self._update(f"{NAME_PREFIX}{executor.container_id}", compute_allocated_resources(executor))
+            )
 
-    async def _update(self, name: str, held: Holding) -> None:
+    async def _update(self, name: str, held: AllocatedResources) -> None:
         """Set the CPU and memory limits of a running container."""
         # The lock makes the updates reach the engine in order, so that old limits cannot overwrite newer ones.
         async with self._updating:
@@ -411,7 +415,7 @@ class DockerContainerizer:
             # A container stays in the cgroup where it was started, whatever the flags are now.
             is_in_slice = details["HostConfig"].get("CgroupParent", "").lstrip("/") == self._slice
             # `build_limits` takes a whole set of settings, but does not read the fields that are left empty here.
-            settings = ContainerPlace(
+            settings = ContainerSettings(
                 socket="",
                 name="",
                 sandbox="",
@@ -430,10 +434,10 @@ class DockerContainerizer:
 
             # Container runtimes convert CPU shares to a cgroup v2 weight in different ways. So read the resulting
             # weight, and correct it if necessary.
-            if settings.has_cpu_weight and (details := await self.engine.inspect(name)):
+            if settings.needs_exact_cpu_weight and (details := await self.engine.inspect(name)):
                 # An OSError means that the container is not running.
                 with suppress(OSError):
-                    await correct_weight(self.engine, details, settings.weighed_cpus)
+                    await correct_weight(self.engine, details, settings.cpus_for_weight)
 
     def destroy(self, executor: ExecutorRecord) -> None:
         self._run_in_background(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
@@ -560,7 +564,7 @@ class DockerContainerizer:
         Containers that no longer have an executor are cleaned up. The others lose any memory protection that an older
         release of the agent gave them.
         """
-        await self._recover_orphans()
+        await self._clean_up_orphans()
         if (await self._engine_info()).has_cgroup_v2:
             for executor in self._executors():
                 if self.supports(executor.info.container):
@@ -585,7 +589,7 @@ class DockerContainerizer:
                 unprotect_group, find_container_group(details["State"]["Pid"], details["Id"], "memory")
             )
 
-    async def _recover_orphans(self) -> None:
+    async def _clean_up_orphans(self) -> None:
         """Clean up each container of this agent that does not belong to a live executor."""
         containers = await self.engine.list_containers_with_label(f"{LABEL_AGENT}={self._flags.work_dir}")
         # Use the current executors, not those from the agent's start. If the engine was down for long, tasks have
@@ -594,9 +598,9 @@ class DockerContainerizer:
         container_ids = {executor.container_id for executor in living}
         for container in containers:
             if container.name.removeprefix(NAME_PREFIX) not in container_ids:
-                await self._recover_orphan(container)
+                await self._clean_up_orphan(container)
 
-    async def _recover_orphan(self, container: ContainerSummary) -> None:
+    async def _clean_up_orphan(self, container: ContainerSummary) -> None:
         """Clean up a container that has no executor. If it is running, it is killed only with
         `--docker_kill_orphans`.
         """
@@ -649,7 +653,7 @@ def _images_of(executors: Callable[[], Iterable[ExecutorRecord]]) -> dict[str, s
     return images
 
 
-def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
+def _grant_access_to_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
     """Let the service accounts of an image list and enter the volumes that belong to root.
 
     Many images start as root, create a directory in their volume, and then switch to a service account. That account

@@ -57,12 +57,12 @@ def unprotect_group(group: Path) -> None:
         # systemd remembers the value for its own groups, and would write it back at its next reload. The folder `UNITS`
         # exists if the host runs systemd.
         if group.suffix in (".slice", ".scope") and UNITS.is_dir():
-            _tell_systemd(group.name)
+            _clear_systemd_property(group.name)
         setting.write_text("0")
         log.info("Removed the memory protection of %s", group)
 
 
-def _tell_systemd(unit: str) -> None:
+def _clear_systemd_property(unit: str) -> None:
     command = ["systemctl", "set-property", "--runtime", unit, "MemoryLow=0"]
     try:
         subprocess.run(command, check=True, capture_output=True, timeout=_SYSTEMD_SECONDS)

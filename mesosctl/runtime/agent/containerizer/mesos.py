@@ -15,7 +15,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.containerizer.base import Isolator, Limited, compute_holding
+from mesosctl.runtime.agent.containerizer.base import Isolator, LimitExceededCallback, compute_allocated_resources
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.statistics import read_process_usage
@@ -48,7 +48,9 @@ class MesosContainerizer:
     If a container exceeds a limit, the callback `limited` is called with the container's id and the reason.
     """
 
-    def __init__(self, isolators: Sequence[Isolator], fork_server: ForkServer, clock: Clock, limited: Limited) -> None:
+    def __init__(
+        self, isolators: Sequence[Isolator], fork_server: ForkServer, clock: Clock, limited: LimitExceededCallback
+    ) -> None:
         self._isolators = isolators
         self._fork_server = fork_server
         self._clock = clock
@@ -67,7 +69,7 @@ class MesosContainerizer:
         """
         self._start_tracking(executor.container_id)
         preparation: dict[str, Any] = {}
-        held = compute_holding(executor)
+        held = compute_allocated_resources(executor)
         command = None
         variables = dict(environment)
 
@@ -103,7 +105,7 @@ class MesosContainerizer:
         )
 
     def update(self, executor: ExecutorRecord) -> None:
-        held = compute_holding(executor)
+        held = compute_allocated_resources(executor)
         for isolator in self._isolators:
             try:
                 isolator.update(executor.container_id, held)
@@ -171,9 +173,9 @@ class MesosContainerizer:
             self._start_tracking(executor.container_id)
             for isolator in self._isolators:
                 with skip_on_failure(log, f"take over the limits of container {executor.container_id}"):
-                    isolator.adopt(executor, compute_holding(executor))
+                    isolator.adopt(executor, compute_allocated_resources(executor))
         if executors:
-            self._clock.after(_RECONNECT_SECONDS, lambda: self._update_running(executors))
+            self._clock.after(_RECONNECT_SECONDS, lambda: self._restore_usual_limits(executors))
 
         container_ids = {executor.container_id for executor in executors}
         orphans: set[str] = set()
@@ -185,7 +187,7 @@ class MesosContainerizer:
             log.warning("Removing container %s, which has no executor", orphan)
             await self.clean_up(orphan)
 
-    def _update_running(self, executors: Sequence[ExecutorRecord]) -> None:
+    def _restore_usual_limits(self, executors: Sequence[ExecutorRecord]) -> None:
         """Undo the raised CPU limits (see `_RECONNECT_SECONDS`) of those executors that are still running."""
         for executor in executors:
             if executor.container_id in self._containers:

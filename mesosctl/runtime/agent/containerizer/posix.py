@@ -15,9 +15,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
+from mesosctl.runtime.agent.containerizer.base import AllocatedResources, Isolator, Json
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.sandbox import directory_within, link_within
+from mesosctl.runtime.agent.sandbox import create_link_in_sandbox, directory_within
 from mesosctl.runtime.agent.secret_files import SecretFiles, is_secret
 from mesosctl.runtime.agent.volumes import is_volume
 from mesosctl.runtime.names import published
@@ -33,7 +33,7 @@ _RLIMIT_LOCKS = 10
 class RlimitsIsolator(Isolator):
     """posix/rlimits: sets the resource limits that the container asks for."""
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         container = executor.info.container
         limits = container.rlimit_info.rlimits if container and container.rlimit_info else ()
         return {"rlimits": tuple(_convert_rlimit(limit) for limit in limits)}
@@ -66,7 +66,7 @@ class PrivilegesIsolator(Isolator):
     def __init__(self, confines: Callable[[str | None], bool]) -> None:
         self._is_confined_user = confines
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         return {"no_new_privileges": self._is_confined_user(executor.user)}
 
 
@@ -82,7 +82,7 @@ class NamesIsolator(Isolator):
 
     _folder = Path(published.RUN_DIR, published.FOLDER)
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         if os.geteuid() != 0 or not self._folder.exists():
             return {}
         mounts = [Mount(str(self._folder), str(self._folder), read_only=True)]
@@ -98,7 +98,7 @@ class VolumesIsolator(Isolator):
     def __init__(self, secrets: SecretFiles) -> None:
         self._secrets = secrets
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         """Provide the container's volumes: create symbolic links where possible, and return bind mounts for the rest.
 
         A link is enough for a secret at a path inside the sandbox. It is also enough for a volume that merely makes a
@@ -115,9 +115,9 @@ class VolumesIsolator(Isolator):
         for volume in container.volumes:
             path = volume.container_path
             if is_secret(volume) and not os.path.isabs(path):
-                link_within(executor.directory, _join_within_sandbox(sandbox, path), secret_files[path])
+                create_link_in_sandbox(executor.directory, _join_within_sandbox(sandbox, path), secret_files[path])
             elif source := _find_linked_volume(executor, volume):
-                link_within(executor.directory, _join_within_sandbox(sandbox, path), source)
+                create_link_in_sandbox(executor.directory, _join_within_sandbox(sandbox, path), source)
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
@@ -222,7 +222,7 @@ def _resolve_within_sandbox(sandbox: Path, path: Path) -> Path:
 class PidNamespaceIsolator(Isolator):
     """namespaces/pid: gives a container its own process ids."""
 
-    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+    def prepare(self, executor: ExecutorRecord, held: AllocatedResources) -> Json:
         container = executor.info.container
         shared = container.linux_info.share_pid_namespace if container and container.linux_info else None
         return {} if shared else {"pid_namespace": True}

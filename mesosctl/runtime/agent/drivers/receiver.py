@@ -215,7 +215,11 @@ class ExecutorDrivers:
         agent_address = f"{agent_name}@{format_host_and_port(self._address.ip, self._address.port)}"
         if secure and self._tls:
             return await connect(
-                to, agent_address, on_disconnect, self._tls.context, self._tls.name(self._address.hostname)
+                to,
+                agent_address,
+                on_disconnect,
+                self._tls.context,
+                self._tls.choose_expected_name(self._address.hostname),
             )
         return await connect(to, agent_address, on_disconnect)
 

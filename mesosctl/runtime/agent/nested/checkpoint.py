@@ -26,7 +26,7 @@ from msgspec import field
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.protocol.basics import ContainerID
 
-_KEEP_STATUS = """\
+_WRAPPER_SCRIPT = """\
 trap : HUP INT QUIT USR1 USR2 ALRM
 trap _stopping=1 TERM
 exec 3>&2 2>/dev/null
@@ -39,7 +39,7 @@ while _rest=; read -r _rest </proc/thread-self/children; test -n "$_rest" && tes
 done
 echo $status >&0
 exit $status"""
-KEEP_STATUS = ("/bin/sh", "-c", _KEEP_STATUS, "sh")
+WRAPPER_SHELL = ("/bin/sh", "-c", _WRAPPER_SCRIPT, "sh")
 """The command line of the wrapper shell. The command to run is appended to these arguments.
 
 The shell runs the command, and writes its exit status to file descriptor 0. The agent has opened that descriptor on the

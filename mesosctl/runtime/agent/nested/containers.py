@@ -30,10 +30,10 @@ from typing import BinaryIO
 
 import msgspec
 
-from mesosctl.runtime.agent.containerizer.base import Holding
+from mesosctl.runtime.agent.containerizer.base import AllocatedResources
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.fetching import Destination
-from mesosctl.runtime.agent.nested.checkpoint import KEEP_STATUS, ContainerRecord, NestedCheckpoint, unwrap_status
+from mesosctl.runtime.agent.nested.checkpoint import WRAPPER_SHELL, ContainerRecord, NestedCheckpoint, unwrap_status
 from mesosctl.runtime.agent.nested.entry import build_entry
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.nested.switchboard import Switchboard
@@ -62,7 +62,7 @@ from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 log = logging.getLogger(__name__)
 
-CONTAINERS = "containers"
+CONTAINERS_FOLDER = "containers"
 _POLL_SECONDS = 0.05
 _KILL_TRIES = 100
 """How many times the agent tries to kill a container's remaining processes, which may be stuck in the kernel."""
@@ -204,7 +204,7 @@ class NestedContainers:
         info: ContainerInfo | None,
         *,
         session: bool = False,
-        held: Holding | None = None,
+        held: AllocatedResources | None = None,
     ) -> bool:
         """Create a container's sandbox, fetch its URIs and start its command. Return False if the container exists.
 
@@ -409,7 +409,7 @@ class NestedContainers:
         """
         command_user = command.user if self._switch_user else None
         user = command_user or (parent.user if parent else None)
-        directory = Path(parent.directory if parent else self._work_dir, CONTAINERS, container_id.value)
+        directory = Path(parent.directory if parent else self._work_dir, CONTAINERS_FOLDER, container_id.value)
 
         trusted_root = self._find_trusted_root(container_id)
         # `directory_within` creates the directory. `safe_directory` keeps leading to it even if a task puts a link in
@@ -455,7 +455,7 @@ class NestedContainers:
         if is_wrapped:
             # `arguments[0]` is only the name that the program sees. A wrapper needs the real path, so it gets
             # `executable` instead.
-            executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
+            executable, arguments = WRAPPER_SHELL[0], [*WRAPPER_SHELL, executable, *arguments[1:]]
 
         # If needed, prefix the command with the programs that join the control groups and the parent's namespaces.
         parent_pid, user = surroundings.inside, surroundings.user

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
+from mesosctl.runtime.agent.containerizer.base import AllocatedResources, Isolator, Json
 from mesosctl.runtime.agent.containerizer.cgroups import group_name
 from mesosctl.runtime.protocol.basics import ContainerID
 
@@ -20,7 +20,7 @@ class NestedGroups:
     def __init__(self, isolators: Sequence[Isolator] = ()) -> None:
         self._isolators = isolators
 
-    def create(self, container_id: ContainerID, held: Holding | None) -> None:
+    def create(self, container_id: ContainerID, held: AllocatedResources | None) -> None:
         """Create the groups of a container. Raises OSError.
 
         `held` has the container's CPUs and memory. It is None if the container has no limits of its own, and shares its

@@ -28,7 +28,7 @@ END_OF_INPUT = b"\x04"
 Data = ProcessIO.Data
 
 
-class ContainerEnds:
+class ContainerDescriptors:
     """The file descriptors that a container gets as stdin, stdout and stderr.
 
     The agent closes its copies once the container has started.
@@ -51,7 +51,7 @@ class AttachableIO(ABC):
 
     def __init__(self, *, is_terminal: bool) -> None:
         self.is_terminal = is_terminal
-        self.input_taken = False
+        self.has_input_client = False
         """Whether a client is attached to the input. Only one client may be attached to it at a time."""
         self._client_queues: set[asyncio.Queue[ProcessIO | None]] = set()
         # This queue collects the output until the first client attaches. That client takes the queue over, and the
@@ -122,14 +122,14 @@ class Switchboard(AttachableIO):
 
         if tty is not None:
             master, slave = open_terminal(tty, user)
-            self.ends = ContainerEnds(slave, slave, slave)
+            self.ends = ContainerDescriptors(slave, slave, slave)
             self._stdin = master
             self._outputs = [_Output(master, Data.Type.STDOUT, keep("stdout") if keep else None)]
         else:
             container_stdin, self._stdin = os.pipe()
             agent_stdout, container_stdout = os.pipe()
             agent_stderr, container_stderr = os.pipe()
-            self.ends = ContainerEnds(container_stdin, container_stdout, container_stderr)
+            self.ends = ContainerDescriptors(container_stdin, container_stdout, container_stderr)
             self._outputs = [
                 _Output(agent_stdout, Data.Type.STDOUT, keep("stdout") if keep else None),
                 _Output(agent_stderr, Data.Type.STDERR, keep("stderr") if keep else None),

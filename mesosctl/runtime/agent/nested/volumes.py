@@ -13,7 +13,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from mesosctl.runtime.agent.sandbox import directory_within, link_within
+from mesosctl.runtime.agent.sandbox import create_link_in_sandbox, directory_within
 from mesosctl.runtime.agent.secret_files import is_secret
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
@@ -63,7 +63,7 @@ def _link_volume(volume: Volume, target: Path, trusted_root: str, sandbox: Path,
     if link != target:
         # The target may itself be a link, for example from the parent's sandbox to a persistent volume. In that case,
         # point directly to the volume. The container's user may not be allowed to pass through the parent's sandbox.
-        link_within(trusted_root, link, target.resolve() if target.is_symlink() else target)
+        create_link_in_sandbox(trusted_root, link, target.resolve() if target.is_symlink() else target)
 
 
 def _find_source(volume: Volume, sandbox: Path, parent: Path | None) -> Path:

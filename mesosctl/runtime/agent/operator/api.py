@@ -13,12 +13,12 @@ from functools import partial
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.agent.operator import nested, reads
-from mesosctl.runtime.agent.operator.context import AgentContext, Exchange, Function, Streaming
+from mesosctl.runtime.agent.operator.context import AgentContext, CallHandler, StreamingCallHandler, StreamingRequest
 from mesosctl.runtime.http.audit import amend_audit_entry
 from mesosctl.runtime.http.operator_calls import (
     admit_call,
-    common_functions,
     find_call_problem,
+    make_common_handlers,
     not_implemented,
     respond_to_call,
 )
@@ -32,15 +32,15 @@ from mesosctl.runtime.protocol.errors import RecordError, Refusal
 from mesosctl.runtime.protocol.negotiation import AgentMedia, agent_media
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 
-FUNCTIONS: Mapping[Call.Type, Function] = {
-    **common_functions(agent),
-    **reads.FUNCTIONS,
-    **nested.FUNCTIONS,
+HANDLERS: Mapping[Call.Type, CallHandler] = {
+    **make_common_handlers(agent),
+    **reads.HANDLERS,
+    **nested.HANDLERS,
 }
-"""The handler for each type of ordinary call. `common_functions` adds the calls that agents share with masters."""
-STREAMING: Mapping[Call.Type, Streaming] = {**nested.STREAMING}
+"""The handler for each type of ordinary call. `make_common_handlers` adds the calls that agents share with masters."""
+STREAMING_HANDLERS: Mapping[Call.Type, StreamingCallHandler] = {**nested.STREAMING_HANDLERS}
 """The handlers of calls whose request or response is a stream. No other call may be streamed."""
-EXECUTOR_CALLS = {*nested.FUNCTIONS, *nested.STREAMING}
+EXECUTOR_CALLS = {*nested.HANDLERS, *nested.STREAMING_HANDLERS}
 """The only calls that an executor may make. All of them concern nested containers."""
 _CALLS_WITH_OPTIONAL_ARGUMENTS = frozenset({Call.Type.GET_CONTAINERS, Call.Type.PRUNE_IMAGES})
 
@@ -88,15 +88,15 @@ class AgentOperatorApi:
             # then records them only if they are refused.
             amend_audit_entry(request, changes=False)
 
-        streaming_handler = STREAMING.get(call.type) if call.type else None
+        streaming_handler = STREAMING_HANDLERS.get(call.type) if call.type else None
         if streaming_handler:
-            return await streaming_handler(context, call, Exchange(request, media, rest=calls))
+            return await streaming_handler(context, call, StreamingRequest(request, media, rest=calls))
 
         if media.content is MediaType.RECORDIO:
             raise Refusal(415, f"Streaming 'Content-Type' {media.content} is not supported for {call.type} call")
         if media.accept is MediaType.RECORDIO:
             raise Refusal(406, f"Streaming 'Accept' {media.accept} is not supported for {call.type} call")
-        handler = FUNCTIONS.get(call.type) if call.type else None
+        handler = HANDLERS.get(call.type) if call.type else None
         if call.type is None or handler is None:
             raise not_implemented()
         return await respond_to_call(

@@ -58,7 +58,7 @@ class AgentContext:
 
 
 @dataclass(frozen=True)
-class Exchange:
+class StreamingRequest:
     """The HTTP request of a streaming call, whose handler writes the response itself."""
 
     request: web.Request
@@ -70,11 +70,11 @@ class Exchange:
 
 Answer = Response | int
 """What a handler returns: a response message, or the HTTP status (200, 202) of an empty response."""
-Function = Callable[[AgentContext, Call], Answer | Awaitable[Answer]]
+CallHandler = Callable[[AgentContext, Call], Answer | Awaitable[Answer]]
 """The handler of an ordinary call. It raises Refusal to answer with an HTTP error.
 
 The handler gets a validated call. For example, in a call of the type KILL_CONTAINER, the field `kill_container` is
 certain to be set.
 """
-Streaming = Callable[[AgentContext, Call, Exchange], Awaitable[web.StreamResponse]]
+StreamingCallHandler = Callable[[AgentContext, Call, StreamingRequest], Awaitable[web.StreamResponse]]
 """The handler of a call whose request or response is a stream."""

@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.agent.authorized_view import check_access_to_task, check_container, check_launch
-from mesosctl.runtime.agent.containerizer.base import Holding, compute_nested_holding
+from mesosctl.runtime.agent.authorized_view import check_access_to_task, check_container_action, check_launch
+from mesosctl.runtime.agent.containerizer.base import AllocatedResources, compute_nested_resources
 from mesosctl.runtime.agent.nested import (
     NestedContainers,
     NotFoundError,
@@ -28,7 +28,13 @@ from mesosctl.runtime.agent.nested import (
 )
 from mesosctl.runtime.agent.nested.containers import name_of, root_of
 from mesosctl.runtime.agent.nested.switchboard import AttachableIO
-from mesosctl.runtime.agent.operator.context import AgentContext, Answer, Exchange, Function, Streaming
+from mesosctl.runtime.agent.operator.context import (
+    AgentContext,
+    Answer,
+    CallHandler,
+    StreamingCallHandler,
+    StreamingRequest,
+)
 from mesosctl.runtime.agent.records import LaunchError, app_of
 from mesosctl.runtime.background import keep_running
 from mesosctl.runtime.container_info import runs_in_docker
@@ -109,7 +115,7 @@ def _find_manager(context: AgentContext, container_id: ContainerID) -> NestedCon
     return docker if docker and docker.has(container_id) else context.nested
 
 
-def _get_own_limits(launch: LaunchCall) -> Holding | None:
+def _get_own_limits(launch: LaunchCall) -> AllocatedResources | None:
     """Return the resource limits for a new container, or None if it shares the limits of its parent.
 
     Raises ResourcesError.
@@ -117,7 +123,7 @@ def _get_own_limits(launch: LaunchCall) -> Holding | None:
     linux = launch.container.linux_info if launch.container else None
     if not isinstance(launch, Call.LaunchContainer) or linux is None or linux.share_cgroups:
         return None
-    return compute_nested_holding(Resources.from_messages(launch.resources), launch.limits)
+    return compute_nested_resources(Resources.from_messages(launch.resources), launch.limits)
 
 
 async def _handle_wait(context: AgentContext, call: Call) -> Answer:
@@ -161,7 +167,7 @@ def _handle_remove(context: AgentContext, call: Call) -> Answer:
     return 200
 
 
-async def _handle_session(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_session(context: AgentContext, call: Call, exchange: StreamingRequest) -> web.StreamResponse:
     """Start a session, and stream its output to the client. The session is killed when the client disconnects."""
     launch = call.launch_nested_container_session
     assert launch is not None
@@ -179,13 +185,13 @@ async def _handle_session(context: AgentContext, call: Call, exchange: Exchange)
             _find_manager(context, launch.container_id).kill(launch.container_id)
 
 
-async def _handle_attach_output(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_attach_output(context: AgentContext, call: Call, exchange: StreamingRequest) -> web.StreamResponse:
     assert call.attach_container_output is not None
     _authorize(context, call.attach_container_output.container_id, "attach_containers_output")
     return await _send_output(context, call.attach_container_output.container_id, exchange)
 
 
-async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exchange) -> web.StreamResponse:
+async def _handle_attach_input(context: AgentContext, call: Call, exchange: StreamingRequest) -> web.StreamResponse:
     """Copy the client's stream to a container's input, until the stream ends or the container exits.
 
     The request's body is a stream of `Call` messages. The first, `call`, identifies the container, and the others carry
@@ -200,9 +206,9 @@ async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exch
 
     _authorize(context, attach.container_id, "attach_containers_input")
     switchboard, ended = _find_attachable(context, attach.container_id)
-    if switchboard.input_taken:
+    if switchboard.has_input_client:
         raise Refusal(409, "Multiple input connections are not allowed")
-    switchboard.input_taken = True
+    switchboard.has_input_client = True
     # The audit entry is normally written when the request ends. Write it now, because the stream may stay open for
     # long.
     log_now(exchange.request)
@@ -216,14 +222,14 @@ async def _handle_attach_input(context: AgentContext, call: Call, exchange: Exch
             if not reading.cancelled():
                 reading.result()
     finally:
-        switchboard.input_taken = False
+        switchboard.has_input_client = False
         reading.cancel()
         with contextlib.suppress(asyncio.CancelledError, ConnectionError, DecodeError, Refusal):
             await reading
     return empty_response(200)
 
 
-async def _read_input(switchboard: AttachableIO, exchange: Exchange) -> None:
+async def _read_input(switchboard: AttachableIO, exchange: StreamingRequest) -> None:
     """Pass each remaining message of the request to the container: input data, end of input, or a terminal size."""
     async for call in exchange.rest:
         attach = call.attach_container_input
@@ -247,7 +253,7 @@ def _authorize(
 
     For a standalone container, `standalone_action` is checked instead, if it is given.
     """
-    check_container(context.agent, context.permit, context.caller, container_id, action, standalone_action)
+    check_container_action(context.agent, context.permit, context.caller, container_id, action, standalone_action)
     # A caller who is not an administrator must also be allowed to run commands in the container's task.
     if context.permit.is_limited:
         check_access_to_task(context.agent, context.permit, container_id, context.nested.user_in(container_id))
@@ -273,7 +279,9 @@ def _find_attachable(
     return container.switchboard, container.ended
 
 
-async def _send_output(context: AgentContext, container_id: ContainerID, exchange: Exchange) -> web.StreamResponse:
+async def _send_output(
+    context: AgentContext, container_id: ContainerID, exchange: StreamingRequest
+) -> web.StreamResponse:
     """Stream a container's output to the client, until the container exits or the client disconnects.
 
     The response consists of RecordIO records, with heartbeats in between.
@@ -318,7 +326,7 @@ async def _send_heartbeats(response: web.StreamResponse, media: MediaType, inter
             await response.write(record)
 
 
-FUNCTIONS: Mapping[Call.Type, Function] = {
+HANDLERS: Mapping[Call.Type, CallHandler] = {
     Call.Type.LAUNCH_NESTED_CONTAINER: _handle_launch,
     Call.Type.LAUNCH_CONTAINER: _handle_launch,
     Call.Type.WAIT_NESTED_CONTAINER: _handle_wait,
@@ -328,7 +336,7 @@ FUNCTIONS: Mapping[Call.Type, Function] = {
     Call.Type.REMOVE_NESTED_CONTAINER: _handle_remove,
     Call.Type.REMOVE_CONTAINER: _handle_remove,
 }
-STREAMING: Mapping[Call.Type, Streaming] = {
+STREAMING_HANDLERS: Mapping[Call.Type, StreamingCallHandler] = {
     Call.Type.LAUNCH_NESTED_CONTAINER_SESSION: _handle_session,
     Call.Type.ATTACH_CONTAINER_INPUT: _handle_attach_input,
     Call.Type.ATTACH_CONTAINER_OUTPUT: _handle_attach_output,

@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.authorized_view import check_container, may_view_container
+from mesosctl.runtime.agent.authorized_view import check_container_action, may_view_container
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.operator.context import AgentContext, Function
+from mesosctl.runtime.agent.operator.context import AgentContext, CallHandler
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import collect_statistics, list_running_executors, read_process_usage
 from mesosctl.runtime.http.long_messages import make_lazy_list
@@ -103,7 +103,7 @@ async def _list_nested_containers(context: AgentContext, options: Call.GetContai
 
 def _may_view(context: AgentContext, container_id: ContainerID) -> bool:
     try:
-        check_container(
+        check_container_action(
             context.agent, context.permit, context.caller, container_id, "view_containers", "view_standalone_containers"
         )
     except Refusal:
@@ -212,7 +212,7 @@ def _build_task(task: TaskRecord, executor: ExecutorRecord) -> Task:
     )
 
 
-FUNCTIONS: Mapping[Call.Type, Function] = {
+HANDLERS: Mapping[Call.Type, CallHandler] = {
     Call.Type.GET_FRAMEWORKS: get_frameworks,
     Call.Type.GET_EXECUTORS: get_executors,
     Call.Type.GET_TASKS: get_tasks,

@@ -77,10 +77,14 @@ def find_incompatibility(policy: str, previous: AgentInfo, current: AgentInfo) -
     """
     if policy == ANY:
         return None
-    return _check_equal_policy(previous, current) if policy == EQUAL else _check_additive_policy(previous, current)
+    return (
+        _find_equal_policy_violation(previous, current)
+        if policy == EQUAL
+        else _find_additive_policy_violation(previous, current)
+    )
 
 
-def _check_equal_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
+def _find_equal_policy_violation(previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return a message that lists all differences between two agent descriptions, or None if there are none."""
     before, now = _get_compared_fields(previous), _get_compared_fields(current)
     if before == now and _encode_attributes(previous) == _encode_attributes(current):
@@ -94,7 +98,7 @@ def _check_equal_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
     if _encode_attributes(previous) != _encode_attributes(current):
         old_and_new = (_to_json(attributes_view(info.attributes)) for info in (previous, current))
         changes.append(f"attributes: {' -> '.join(old_and_new)}")
-    if _check_additive_policy(previous, current) is None:
+    if _find_additive_policy_violation(previous, current) is None:
         changes.append(
             f"Start with --reconfiguration_policy={ADDITIVE} to keep the agent's id; that policy allows this change."
         )
@@ -120,7 +124,7 @@ def _encode_attributes(info: AgentInfo) -> list[bytes]:
     return sorted(msgspec.json.encode(attribute) for attribute in info.attributes)
 
 
-def _check_additive_policy(previous: AgentInfo, current: AgentInfo) -> str | None:
+def _find_additive_policy_violation(previous: AgentInfo, current: AgentInfo) -> str | None:
     """Return a message about the first change that is not purely an addition, or None if there is none."""
     prefix = "Configuration change not permitted under `additive` policy: "
     if previous.hostname != current.hostname:
@@ -140,7 +144,7 @@ def _check_additive_policy(previous: AgentInfo, current: AgentInfo) -> str | Non
 
     attributes = {attribute.name: attribute for attribute in current.attributes}
     for attribute in previous.attributes:
-        if problem := _check_attribute(attribute, attributes.get(attribute.name)):
+        if problem := _describe_attribute_change(attribute, attributes.get(attribute.name)):
             return f"{prefix}{problem}"
     return None
 
@@ -152,7 +156,7 @@ def _describe_decrease(name: str, before: Amount, now: Amount) -> str:
     return f"Previous value of {kind} resource '{name}' ({before}) not included in current {now}"
 
 
-def _check_attribute(before: Attribute, now: Attribute | None) -> str | None:
+def _describe_attribute_change(before: Attribute, now: Attribute | None) -> str | None:
     """Return a message if an attribute was removed or changed, or else None. Ranges that have only grown are
     allowed.
     """

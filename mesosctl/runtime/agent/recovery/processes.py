@@ -18,7 +18,7 @@ from pathlib import Path
 from mesosctl.runtime.agent.checkpoint import Forked
 from mesosctl.runtime.agent.fork_server_client import MODULE, OLD_MODULE
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState
-from mesosctl.runtime.process.processes import Process, read_processes, sandbox_of, start_time
+from mesosctl.runtime.process.processes import Process, read_processes, read_sandbox_of, start_time
 
 log = logging.getLogger(__name__)
 
@@ -68,7 +68,7 @@ def iter_sandboxed_processes() -> Iterator[tuple[Process, str]]:
 def _find_sandbox(pid: int) -> str | None:
     """Return the sandbox directory of a process, or None if it has none. Raises OSError."""
     folder = Path("/proc", str(pid))
-    if directory := sandbox_of(pid):
+    if directory := read_sandbox_of(pid):
         return directory
 
     arguments = folder.joinpath("cmdline").read_bytes().split(b"\0")

@@ -72,14 +72,14 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         # This start only shuts the tasks down. Use the previous description, so that changed flags cannot prevent that.
         info = recovered.info
     elif flags.reconfiguration_policy == ANY:
-        _require_disks(info, recovered)
-        _require_port(info, recovered)
+        _require_volume_disks(info, recovered)
+        _require_unchanged_port(info, recovered)
     else:
         # The stricter policies would refuse a change in a resource that the agent detects itself, such as the disk
         # size. So such resources keep their previous amounts.
         if recovered.info and not recovered.rebooted:
             info = keep_detected_resources(flags.resources, flags.reconfiguration_policy, recovered.info, info)
-        _require_reserved(info, recovered)
+        _require_resources_for_reservations(info, recovered)
     if recovered.info is None:
         return recovered
 
@@ -99,7 +99,7 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))
 
 
-def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
+def _require_volume_disks(info: AgentInfo, recovered: RecoveredState) -> None:
     """Raise RecoveryError if a persistent volume is on a disk that is no longer among the agent's resources.
 
     The disk may merely be unmounted. If the agent started anyway, a database would find its volume empty.
@@ -115,7 +115,7 @@ def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
         )
 
 
-def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
+def _require_unchanged_port(info: AgentInfo, recovered: RecoveredState) -> None:
     """Raise RecoveryError if the agent's port has changed while executors, which know only the old port, are
     running.
     """
@@ -128,7 +128,7 @@ def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
         )
 
 
-def _require_reserved(info: AgentInfo, recovered: RecoveredState) -> None:
+def _require_resources_for_reservations(info: AgentInfo, recovered: RecoveredState) -> None:
     """Raise RecoveryError if the agent's resources do not cover the checkpointed reservations and volumes."""
     try:
         apply_checkpointed(info.resources, recovered.resources)

@@ -123,12 +123,12 @@ class _CheckTracker:
         self.target = make_check_target(info)
         self._info = info
         self._observer = observer
-        self._last = make_check_status(info, None)
+        self._last_status = make_check_status(info, None)
 
     def on_result(self, result: Result, problem: str = "") -> None:
         status = make_check_status(self._info, result)
-        if status != self._last:
-            self._last = status
+        if status != self._last_status:
+            self._last_status = status
             self._observer.check_changed(status)
 
 
@@ -138,12 +138,12 @@ class _HealthTracker:
     def __init__(self, info: HealthCheck, labels: Labels | None, clock: Clock, observer: Observer) -> None:
         self.target = make_health_target(info, label_value(labels, CHECK_HOST))
         self._reports_early = label_value(labels, CHECK_REPORTS_EARLY) is not None
-        self._early_cause = ""
+        self._last_grace_period_cause = ""
         """The cause of the last failure that was reported during the grace period."""
         self._info = info
         self._clock = clock
         self._observer = observer
-        self._grace_ends = clock.monotonic() + info.grace_period_seconds
+        self._grace_ends_at = clock.monotonic() + info.grace_period_seconds
         self._was_healthy = False
         """Whether the check has ever succeeded."""
         self._failures = 0
@@ -166,12 +166,12 @@ class _HealthTracker:
             return
 
         cause = problem or describe_failure(self.target, result)
-        if self._was_healthy or self._clock.monotonic() >= self._grace_ends:
+        if self._was_healthy or self._clock.monotonic() >= self._grace_ends_at:
             self._failures += 1
             must_kill = self._failures >= self._info.consecutive_failures
             self._observer.health_changed(False, cause, must_kill=must_kill)
-        elif self._reports_early and cause != self._early_cause:
-            self._early_cause = cause
+        elif self._reports_early and cause != self._last_grace_period_cause:
+            self._last_grace_period_cause = cause
             self._observer.health_changed(None, cause, must_kill=False)
 
 
@@ -213,7 +213,7 @@ class _CheckLoop:
         self._target = target
         self._on_result = on_result
 
-        self._give_up: CancelAttempt | None = None
+        self._cancel_probe: CancelAttempt | None = None
         """The function that cancels the attempt in progress, if there is one."""
         self._paused = False
         # An attempt is early if it begins before this time. Minus infinity means that no further attempt is early.
@@ -238,7 +238,7 @@ class _CheckLoop:
         self._is_early_attempt = self._clock.monotonic() < self._early_until
         if self._timing.timeout > 0:
             self._timer = self._clock.after(self._timing.timeout, self._on_timeout)
-        self._give_up = self._prober.probe(self._target, self._on_attempt_done)
+        self._cancel_probe = self._prober.probe(self._target, self._on_attempt_done)
 
     def _on_timeout(self) -> None:
         # The result is None, which counts as a failure, or a `NotTried` if the attempt had not reached the task.
@@ -247,7 +247,7 @@ class _CheckLoop:
 
     def _on_attempt_done(self, result: Result | NotTried, problem: str = "") -> None:
         """Schedule the next attempt, and pass the result on unless it does not count."""
-        self._give_up = None
+        self._cancel_probe = None
         self._timer.cancel()
         if self._is_early_attempt and (isinstance(result, NotTried) or not is_success(self._target, result)):
             self._timer = self._clock.after(_EARLY_INTERVAL_SECONDS, self._start_attempt)
@@ -260,5 +260,5 @@ class _CheckLoop:
 
     def _cancel_attempt(self) -> NotTried | None:
         """Cancel the attempt in progress, if any. Returns a `NotTried` if it had not reached the task yet."""
-        cancel_probe, self._give_up = self._give_up, None
+        cancel_probe, self._cancel_probe = self._cancel_probe, None
         return cancel_probe() if cancel_probe else None

@@ -116,7 +116,7 @@ class IndirectProber:
         """
         self._run = run
         self._report_problem = failed
-        self._unanswered = not_tried
+        self._not_tried = not_tried
         self._host = host
 
     def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
@@ -132,7 +132,7 @@ class IndirectProber:
         def give_up() -> NotTried | None:
             cancel()
             awaits_other_program = isinstance(target, CommandTarget) and not running.is_set()
-            return self._unanswered if awaits_other_program else None
+            return self._not_tried if awaits_other_program else None
 
         return give_up
 

@@ -57,7 +57,7 @@ class CertificateRecord(msgspec.Struct, frozen=True):
     """The message of the last OrderError."""
 
 
-def backoff(attempts: int) -> int:
+def compute_retry_delay(attempts: int) -> int:
     """Return the seconds to wait after this many failed attempts.
 
     The delays respect Let's Encrypt's limit of five failed validations per name and hour.
@@ -100,7 +100,7 @@ class CertificateRenewal:
             except (OSError, ValueError, msgspec.MsgspecError) as error:
                 log.warning("ignoring %s, which cannot be read: %s", file, error)
 
-    def select(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
+    def select_names(self, hosts: Iterable[str], acme: AcmeSettings | None) -> dict[str, str]:
         """Decide which of the served host names need an ACME certificate, and return their certificate chains by name.
 
         A name needs an ACME certificate if the settings allow ordering it, and none of the user's own certificates
@@ -199,7 +199,9 @@ class CertificateRenewal:
         """Order a certificate for a host name, and store either the certificate or the failure in its record."""
         record, digest = self._get_record(name), _digest_settings(acme)
         attempts = record.attempts + 1 if record.attempted_with == digest else 1
-        record = _replace(record, attempts=attempts, attempted_with=digest, retry_at=self._clock() + backoff(attempts))
+        record = _replace(
+            record, attempts=attempts, attempted_with=digest, retry_at=self._clock() + compute_retry_delay(attempts)
+        )
 
         try:
             # Record the attempt first, so that neither a crash nor a full disk makes the order repeat at once.
@@ -234,7 +236,7 @@ class CertificateRenewal:
 
     def _record_failure(self, name: str, record: CertificateRecord, error: OrderError) -> CertificateRecord:
         """Log a failed order, and return the record with that failure and the time of the next attempt."""
-        wait_seconds = min(max(backoff(record.attempts), error.retry_after), _MAX_WAIT_SECONDS)
+        wait_seconds = min(max(compute_retry_delay(record.attempts), error.retry_after), _MAX_WAIT_SECONDS)
         log.warning("the order for %s failed, next attempt in %d min: %r", name, wait_seconds // MINUTE, str(error))
         # Keep the stored `attempted_with`, because `retry_now` may have cleared it while the order was running.
         record = _replace(record, attempted_with=self._records[name].attempted_with)

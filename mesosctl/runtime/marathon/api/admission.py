@@ -38,10 +38,10 @@ from mesosctl.runtime.marathon.api.never_root import apply_never_root_marks
 from mesosctl.runtime.marathon.api.rights import (
     find_foreign_secrets,
     get_non_admin_login,
-    require_override,
     require_own,
     require_own_changes,
     require_own_vips,
+    require_right_to_force,
     require_unprivileged,
 )
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, revert_deployment
@@ -69,7 +69,7 @@ _Check = Callable[[], None]
 _PLANNING_THREAD = futures.ThreadPoolExecutor(1, "admission")
 
 
-class Deployed(NamedTuple):
+class AcceptedChange(NamedTuple):
     """The result of a change that was accepted and stored."""
 
     deployment: Deployment
@@ -77,7 +77,7 @@ class Deployed(NamedTuple):
     """The definitions of apps and pods that resulted from the edits."""
 
 
-class Rehearsed(NamedTuple):
+class DryRunResult(NamedTuple):
     """The result of one call of `TreeAdmission.dry_run`."""
 
     root: Group
@@ -107,7 +107,7 @@ class TreeAdmission:
         self._request = request
         self._force = read_query_flag(request, "force") if force is None else force
 
-    async def deploy(self, *edits: Edit) -> Deployed:
+    async def deploy(self, *edits: Edit) -> AcceptedChange:
         """Apply the edits, start their deployment, and return once it is stored. Raise the first refusal, if any."""
         async with self._lock_changes():
             draft, planned, checks = await self._prepare_change(edits)
@@ -120,7 +120,7 @@ class TreeAdmission:
         # Write the audit log's line now, because the change is made even if the client does not wait for the answer.
         log_now(self._request)
         await self._context.writer.flush()
-        return Deployed(deployment, draft.written)
+        return AcceptedChange(deployment, draft.written)
 
     async def plan(self, *edits: Edit) -> Deployment:
         """Return the deployment that `deploy` would start, without starting it.
@@ -135,9 +135,11 @@ class TreeAdmission:
             self._context.marathon.find_overridden(planned.deployment, force=True)
             return planned.deployment
 
-    async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
+    async def dry_run(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> DryRunResult:
         """Do a dry run of `deploy` on the tree `root`, and record every refusal in `review` instead of raising it."""
-        permitted_edits = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
+        permitted_edits = [
+            edit for edit in edits if self._run_check(partial(self._require_own, [edit]), review, edit.id)
+        ]
         # A refusal can be attributed to an id only if there is a single edit.
         only_id = edits[0].id if len(edits) == 1 else ""
 
@@ -148,13 +150,13 @@ class TreeAdmission:
             checks = await asyncio.to_thread(self._build_state_checks, root, new_root, permitted_edits)
 
         for check in checks:
-            self._passes(check, review, only_id)
+            self._run_check(check, review, only_id)
         if deployment is None or not self._is_unlocked(deployment, review, only_id):
-            return Rehearsed(new_root)
+            return DryRunResult(new_root)
 
         actions = (action for step in deployment.steps for action in step.actions)
         restarted = [action.app for action in actions if action.name == "RestartApplication"]
-        return Rehearsed(deployment.target, restarted)
+        return DryRunResult(deployment.target, restarted)
 
     def cancel(self, id: str) -> Deployment | None:
         """Cancel a running deployment, and return a new deployment that reverts its changes.
@@ -184,7 +186,7 @@ class TreeAdmission:
         marathon, app_ids = self._context.marathon, sorted({instance.app_id for instance in instances})
         require_own(self._request, app_ids)
         if scale and self._force:
-            require_override(self._request, marathon, app_ids)
+            require_right_to_force(self._request, marathon, app_ids)
 
         ids = [instance.id for instance in instances]
         return marathon.kill(ids, scale=scale, wipe=wipe, force=self._force, by=get_caller_name(self._request))
@@ -244,7 +246,7 @@ class TreeAdmission:
         try:
             new = self._complete_tree(root, draft.tree)
             for check in self._build_rights_checks(root, new):
-                self._passes(check, review, blamed_id)
+                self._run_check(check, review, blamed_id)
             return new, self._plan_update(root, new, edits).deployment
         except ModelError as error:
             review.refuse(error, blamed_id)
@@ -295,7 +297,9 @@ class TreeAdmission:
 
         checks: list[_Check] = []
         if self._force:
-            checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart_ids]))
+            checks.append(
+                partial(require_right_to_force, self._request, self._context.marathon, [*changed, *restart_ids])
+            )
         return [*checks, partial(self._require_secrets, specs_to_launch)]
 
     def _build_rights_checks(self, old: Group, new: Group) -> list[_Check]:
@@ -363,7 +367,7 @@ class TreeAdmission:
         return False
 
     @staticmethod
-    def _passes(check: _Check, review: ChangeReview, blamed_id: str) -> bool:
+    def _run_check(check: _Check, review: ChangeReview, blamed_id: str) -> bool:
         """Run a check and return whether it passed. If it fails, record the refusal in `review`."""
         try:
             check()

@@ -10,7 +10,7 @@ from functools import partial
 
 from aiohttp import web
 
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
     Context,
@@ -46,10 +46,10 @@ class AppTasks:
         if prefers_plain_text(request):
             return await make_task_table_response(self._context.marathon, self._select_apps(id))
 
-        # Concurrent requests for the same URL share one response, which is built by calling `view`. `Later` is a lazy
-        # list: each task is rendered only while the response is encoded.
+        # Concurrent requests for the same URL share one response, which is built by calling `view`. `LazyList` is a
+        # lazy list: each task is rendered only while the response is encoded.
         def view() -> object:
-            return {"tasks": Later(partial(render_task, self._context.marathon), self._select_instances(id))}
+            return {"tasks": LazyList(partial(render_task, self._context.marathon), self._select_instances(id))}
 
         return await make_shared_response(self._context, request, view)
 

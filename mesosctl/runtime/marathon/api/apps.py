@@ -17,7 +17,7 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.app_tasks import AppTasks
 from mesosctl.runtime.marathon.api.context import (
@@ -205,9 +205,9 @@ class Apps:
             self._context.bus.publish_now("api_post_event", **sender, appDefinition=definition)
         return deployment
 
-    def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> Later[App]:
+    def _render_apps(self, selected: Iterable[App], embed: Collection[str]) -> LazyList[App]:
         """Return the apps as a lazy list. Each app is rendered only while the response is encoded."""
-        return Later(lambda app: render_app(self._context, app, embed), selected)
+        return LazyList(lambda app: render_app(self._context, app, embed), selected)
 
     def _get_app(self, id: str) -> App:
         app = self._context.marathon.apps.get(id)

@@ -3,7 +3,7 @@
 `Context` gives a handler access to Marathon's core, its storage and its event bus. The functions read a request's JSON
 body and query parameters, and build JSON responses.
 
-A handler passes a list with thousands of entries as a `Later`, which is a lazy list. Such a response is encoded in
+A handler passes a list with thousands of entries as a `LazyList`, which is a lazy list. Such a response is encoded in
 pieces, so that it does not block the event loop.
 """
 
@@ -180,18 +180,18 @@ def make_json_response(request: web.Request, value: object, status: int = 200, *
 
 
 async def make_response_in_pieces(request: web.Request, value: object, status: int = 200) -> web.Response:
-    """Return a JSON response for a value that may contain lazy lists (`Later`), which are encoded in pieces."""
+    """Return a JSON response for a value that may contain lazy lists (`LazyList`), which are encoded in pieces."""
     return await _make_response_from_parts(request, await json_parts(value), status)
 
 
 async def make_shared_response(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
-    """Call `view`, and return its result as a JSON response. The result may contain lazy lists (`Later`).
+    """Call `view`, and return its result as a JSON response. The result may contain lazy lists (`LazyList`).
 
     Other requests are served while the response is encoded. Concurrent requests with the same path and query share one
     response, so the call of `view` may be delayed. `view` must therefore read Marathon's state itself. A list that the
     handler had computed beforehand could be out of date by then.
     """
-    parts = await context.shared.parts(request.path_qs, view, json_parts)
+    parts = await context.shared.get_encoded(request.path_qs, view, json_parts)
     return await _make_response_from_parts(request, parts, status=200)
 
 

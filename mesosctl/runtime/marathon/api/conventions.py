@@ -66,7 +66,7 @@ async def forbid_caching(request: web.Request, response: web.StreamResponse) -> 
             response.headers.setdefault(name, value)
 
 
-class Origins:
+class CorsPolicy:
     """Implements CORS for the origins in `--access_control_allow_origin`, whose web pages may use the API."""
 
     def __init__(self, flags: MarathonFlags) -> None:

@@ -12,7 +12,7 @@ from typing import Any
 from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, make_deployment_response, make_shared_response
 from mesosctl.runtime.marathon.api.views import render_readiness_result
@@ -35,13 +35,13 @@ class DeploymentRoutes:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with all running deployments.
 
-        Concurrent requests share one response, which is built by calling `view`. `Later` is a lazy list: each
+        Concurrent requests share one response, which is built by calling `view`. `LazyList` is a lazy list: each
         deployment is rendered only while the response is encoded.
         """
 
         def view() -> object:
             marathon = self._context.marathon
-            return Later(partial(_render_deployment, marathon), marathon.deployments)
+            return LazyList(partial(_render_deployment, marathon), marathon.deployments)
 
         return await make_shared_response(self._context, request, view)
 

@@ -16,7 +16,7 @@ from aiohttp import web
 from mesosctl.runtime.marathon.api.context import Context, make_json_response, read_query_flag
 from mesosctl.runtime.marathon.core.standstills import find_blocked_jobs, find_held_apps
 from mesosctl.shared.marathon_model import ValidationError, Violation, make_absolute
-from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
+from mesosctl.shared.marathon_model.answers.diagnosis import PROBLEM_STATUSES, AppStatus, DiagnosesAnswer
 from mesosctl.shared.marathon_model.answers.troubles import TroublesAnswer
 
 
@@ -31,7 +31,7 @@ class Diagnoses:
         """Respond with the diagnoses that match the query, which the module's docstring describes."""
         statuses = set(request.query.getall("status", ()))
         if read_query_flag(request, "troubled"):
-            statuses.update(TROUBLED)
+            statuses.update(PROBLEM_STATUSES)
         statuses = statuses or set(AppStatus)
         if not statuses <= set(AppStatus):
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))

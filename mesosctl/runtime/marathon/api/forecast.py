@@ -75,7 +75,7 @@ async def _fetch_agents(master: LeadingMaster, authorization: str | None) -> Seq
 def _check_apps(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
     """Yield the warnings for the restarted apps. Apps without running instances are skipped."""
     usable = (agent for agent in agents if agent.active and not agent.deactivated)
-    offers = {offer.agent.id: offer for offer in (_as_offer(agent, context) for agent in usable)}
+    offers = {offer.agent.id: offer for offer in (_make_offer_of_free_resources(agent, context) for agent in usable)}
 
     for spec in restarted:
         instances = context.marathon.instances(spec.id)
@@ -85,7 +85,7 @@ def _check_apps(context: Context, agents: Sequence[_Agent], restarted: Sequence[
             yield from check(context, spec, running, offers)
 
 
-def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
+def _make_offer_of_free_resources(agent: _Agent, context: Context) -> RemainingOffer:
     """Return the agent's unallocated resources as an offer, so that Marathon's offer matching can be applied."""
     info, framework_id = agent.agent_info, context.archive.framework_id or ""
     assert info.id
@@ -126,7 +126,7 @@ def _check_reservations(
             )
             # The next instance on the same agent can only use what this instance leaves.
             unreserved[site.agent.id] = fit.free
-            if fit.is_short:
+            if fit.lacks_room:
                 obstacle = make_no_room_obstacle(site.agent.host, fit.shortages, fit.missing_ports)
                 yield Finding(Code.NO_ROOM, spec.id, "/", obstacle.message, obstacle.fix)
 

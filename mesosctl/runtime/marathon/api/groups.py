@@ -4,8 +4,8 @@ A group contains apps, pods and other groups, so the groups form a tree below th
 change as an `Edit`, which `TreeAdmission` checks and carries out.
 
 In a GET request, the query parameter `embed` chooses what the JSON of a group includes. `context.archive` has the
-stored versions of groups. `Later` is a lazy list, whose entries are rendered only while the response is encoded. With
-`make_shared_response`, concurrent requests for the same URL share one response.
+stored versions of groups. `LazyList` is a lazy list, whose entries are rendered only while the response is encoded.
+With `make_shared_response`, concurrent requests for the same URL share one response.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from typing import Any
 from aiohttp import web
 
 from mesosctl.runtime.http.audit import amend_audit_entry
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
     Context,
@@ -85,7 +85,7 @@ class Groups:
 
         def view() -> object:
             sorted_apps = [app for _, app in sorted(collect_apps(self._get_group(id or ROOT)).items())]
-            return Later(lambda app: render_app(self._context, app, embed), sorted_apps)
+            return LazyList(lambda app: render_app(self._context, app, embed), sorted_apps)
 
         return await make_shared_response(self._context, request, view)
 
@@ -180,9 +180,9 @@ class Groups:
 
         if "group.apps" in group_embeds or app_embeds:
             sorted_apps = [app for _, app in sorted(group.apps.items())]
-            rendered["apps"] = Later(lambda app: render_app(self._context, app, app_embeds), sorted_apps)
+            rendered["apps"] = LazyList(lambda app: render_app(self._context, app, app_embeds), sorted_apps)
         if "group.pods" in group_embeds:
-            rendered["pods"] = Later(self._render_pod, [pod for _, pod in sorted(group.pods.items())])
+            rendered["pods"] = LazyList(self._render_pod, [pod for _, pod in sorted(group.pods.items())])
         if "group.groups" in group_embeds:
             rendered["groups"] = [
                 self._render_group(subgroup, group_embeds, app_embeds) for _, subgroup in sorted(group.groups.items())

@@ -80,7 +80,7 @@ class JobAdmission:
         """Return the job with `schedule` as its only schedule. Raise ValidationError if the result exceeds a limit."""
         return self._check_limits(job, replace(job, schedules=(schedule,)))
 
-    def rehearse(self, raw: dict[str, object], presence: Presence, review: ChangeReview) -> None:
+    def dry_run(self, raw: dict[str, object], presence: Presence, review: ChangeReview) -> None:
         """Do a dry run of `check_job`, and record the changes, the warnings or the refusal in `review`."""
         try:
             job = self.check_job(raw, presence)

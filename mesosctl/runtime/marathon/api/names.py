@@ -72,9 +72,9 @@ class NameTable:
         self._epoch, self._serial = secrets.token_hex(8), 0
         self._apps: dict[str, tuple[int, NamedApp | None]] = {}
         """For each app's id, the serial number of its last change and its names. A removed app has None as names."""
-        self._header = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
+        self._response_template = NamesAnswer("", {}, complete=True, blank=True, master=None, marathon=None)
         """A response without apps. It supplies the other fields of every response, such as the leaders' addresses."""
-        self._answers: dict[int, bytes] = {}
+        self._encoded_responses: dict[int, bytes] = {}
         """The encoded responses for the current state, by the serial number in the client's digest."""
 
     @property
@@ -90,7 +90,7 @@ class NameTable:
             # Forget the removed apps, so that the table does not grow forever. The dummy digest makes the comparison of
             # the templates below fail, so that this update counts as a change.
             self._epoch, self._apps = secrets.token_hex(8), {}
-            self._header = msgspec.structs.replace(template, digest="differs")
+            self._response_template = msgspec.structs.replace(template, digest="differs")
 
         changed: list[str] = []
         for id in self._apps.keys() | apps.keys():
@@ -99,12 +99,12 @@ class NameTable:
                 if known_names == apps.get(id):
                     continue
             changed.append(id)
-        if not changed and template == self._header:
+        if not changed and template == self._response_template:
             return False
 
         self._serial += 1
-        self._header = template
-        self._answers = {}
+        self._response_template = template
+        self._encoded_responses = {}
         self._apps |= {id: (self._serial, apps.get(id)) for id in changed}
         return True
 
@@ -120,10 +120,10 @@ class NameTable:
         is_known = epoch == self._epoch and number.isascii() and number.isdigit() and len(number) < 19
         serial = int(number) if is_known and int(number) <= self._serial else -1
 
-        if serial not in self._answers:
+        if serial not in self._encoded_responses:
             # Bound the cache. Usually all clients have the same few serial numbers.
-            if len(self._answers) > 16:
-                self._answers.clear()
+            if len(self._encoded_responses) > 16:
+                self._encoded_responses.clear()
 
             is_complete = serial < 0
             apps: dict[str, msgspec.Raw] = {}
@@ -131,9 +131,11 @@ class NameTable:
                 # A complete response need not mention the removed apps.
                 if changed_serial > serial and not (is_complete and app is None):
                     apps[id] = msgspec.Raw(_encode(app))
-            document = msgspec.structs.replace(self._header, digest=self.digest, apps=apps, complete=is_complete)
-            self._answers[serial] = _encode(document)
-        return self._answers[serial]
+            document = msgspec.structs.replace(
+                self._response_template, digest=self.digest, apps=apps, complete=is_complete
+            )
+            self._encoded_responses[serial] = _encode(document)
+        return self._encoded_responses[serial]
 
 
 class NameRoutes:

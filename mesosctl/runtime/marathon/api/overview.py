@@ -110,13 +110,13 @@ def _list_label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
     else:
         # `exposure` is what the app's labels ask of the ingress: a route for each published port.
         exposure = marathon.routes.apps[spec.id].exposure
-        # A problem with `ends_service` keeps its port from being served. If the port's route is listed as refused, the
+        # A problem with `blocks_port` keeps its port from being served. If the port's route is listed as refused, the
         # status of the route's URL already shows that problem, so no warning is needed.
         refused_port_indexes = {route.index for route in exposure.refused}
         messages = [
             str(problem)
             for problem in exposure.label_problems
-            if not (problem.ends_service and problem.port_index in refused_port_indexes)
+            if not (problem.blocks_port and problem.port_index in refused_port_indexes)
         ]
     return [AppWarning(code=WarningCode.INGRESS_LABEL, message=message) for message in messages]
 

@@ -16,7 +16,7 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.runtime.http.pieces import later_if_many
+from mesosctl.runtime.http.pieces import make_lazy_if_long
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_matching import list_demands
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
@@ -50,7 +50,7 @@ def render_pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Jso
         "id": pod.id,
         "spec": pod_json(pod),
         "status": "STABLE" if is_stable else "DEGRADED",
-        "instances": later_if_many(partial(render_instance_status, marathon), instances),
+        "instances": make_lazy_if_long(partial(render_instance_status, marathon), instances),
         "terminationHistory": [_render_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnose(pod),
     }
@@ -154,7 +154,7 @@ def _derive_instance_state(marathon: Marathon, instance: Instance) -> str:
         return "STAGING"
     if instance.condition is not Condition.RUNNING:
         return "DEGRADED"
-    has_health_checks = instance.app.checked
+    has_health_checks = instance.app.has_health_checks
     return "STABLE" if not has_health_checks or marathon.healthy(instance) else "DEGRADED"
 
 

@@ -4,7 +4,7 @@ This is part of Marathon's REST API. A pod is a group of containers that run tog
 cannot be updated in part: a request always has the whole definition. In a path, a subresource follows the pod's id
 after `::`, as in `/v2/pods/shop/web::status`.
 
-Long responses are encoded in pieces, so that other requests are served meanwhile. `Later(render, items)` is a lazy
+Long responses are encoded in pieces, so that other requests are served meanwhile. `LazyList(render, items)` is a lazy
 list, whose items are rendered only during that encoding. With `make_shared_response`, concurrent requests for the same
 URL share one response.
 """
@@ -17,7 +17,7 @@ from typing import Any
 from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
     Context,
@@ -69,13 +69,15 @@ class Pods:
     # Reading.
 
     async def list(self, request: web.Request) -> web.Response:
-        return await make_shared_response(self._context, request, lambda: Later(pod_json, self._list_pods()))
+        return await make_shared_response(self._context, request, lambda: LazyList(pod_json, self._list_pods()))
 
     async def show(self, request: web.Request, id: str) -> web.Response:
         return make_json_response(request, pod_json(self._get_pod(id)))
 
     async def status_of_all(self, request: web.Request) -> web.Response:
-        return await make_shared_response(self._context, request, lambda: Later(self._render_status, self._list_pods()))
+        return await make_shared_response(
+            self._context, request, lambda: LazyList(self._render_status, self._list_pods())
+        )
 
     async def status(self, request: web.Request, id: str) -> web.Response:
         return await make_response_in_pieces(request, self._render_status(self._get_pod(id)))

@@ -13,7 +13,7 @@ from typing import Any
 from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.context import Context, make_shared_response
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import require_own
@@ -35,8 +35,8 @@ class Queue:
     async def list(self, request: web.Request) -> web.Response:
         """Respond with the queue. `?embed=lastUnusedOffers` and `?embed=diagnosis` add these fields to each item.
 
-        Concurrent requests share one response, which is built by calling `view`. `Later` is a lazy list: each item is
-        rendered only while the response is encoded.
+        Concurrent requests share one response, which is built by calling `view`. `LazyList` is a lazy list: each item
+        is rendered only while the response is encoded.
         """
         embed = request.query.getall("embed", [])
 
@@ -49,7 +49,7 @@ class Queue:
                 diagnosis = {"diagnosis": marathon.diagnose(item.app)} if "diagnosis" in embed else {}
                 return _render_item(item, with_offers="lastUnusedOffers" in embed) | diagnosis
 
-            return {"queue": Later(render_with_diagnosis, marathon.queue())}
+            return {"queue": LazyList(render_with_diagnosis, marathon.queue())}
 
         return await make_shared_response(self._context, request, view)
 

@@ -114,7 +114,7 @@ class ResidentRoutes:
 
     async def add(self, request: web.Request) -> web.Response:
         """Add an instance to an app, and hold it at once. The instance gets its volumes, but starts no task."""
-        call, marathon = await _read_call(request, _AddCall), self._context.marathon
+        call, marathon = await _read_body(request, _AddCall), self._context.marathon
         app = marathon.specs.get(make_absolute(call.app))
         if app is None:
             raise make_unknown_app_error(call.app)
@@ -122,18 +122,18 @@ class ResidentRoutes:
             raise ApiError(409, f"App '{app.id}' has no persistent volumes")
 
         instance_id = marathon.new_instance_id(app)
-        marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds, call.host))
+        marathon.residents.add_held_instance(instance_id, app, Hold(call.reason, call.seconds, call.host))
         return await self._respond_when_stored(request, instance_id)
 
     async def hold(self, request: web.Request) -> web.Response:
         """Stop the instance and keep it stopped, for `seconds` if given. Repeating the request renews the hold."""
-        call, instance = await _read_call(request, _HoldCall), self._get_instance(request)
+        call, instance = await _read_body(request, _HoldCall), self._get_instance(request)
         self._context.marathon.residents.hold(instance, Hold(call.reason, call.seconds), call.incarnation)
         return await self._respond_when_stored(request, instance.id)
 
     async def release(self, request: web.Request) -> web.Response:
         """End the instance's hold. If the request gives a `reason`, only a hold with that reason is ended."""
-        call, instance = await _read_call(request, _ReleaseCall), self._get_instance(request)
+        call, instance = await _read_body(request, _ReleaseCall), self._get_instance(request)
         self._context.marathon.residents.release(instance, call.reason)
         return await self._respond_when_stored(request, instance.id)
 
@@ -142,19 +142,19 @@ class ResidentRoutes:
 
         Some programs store their data under their host name, so restored data needs the name that it was written with.
         """
-        call, instance = await _read_call(request, _RenameCall), self._get_instance(request)
-        self._context.marathon.residents.rename(instance, call.hostname)
+        call, instance = await _read_body(request, _RenameCall), self._get_instance(request)
+        self._context.marathon.residents.set_hostname(instance, call.hostname)
         return await self._respond_when_stored(request, instance.id)
 
     async def move(self, request: web.Request) -> web.Response:
         """Begin a move, by reserving space for the instance's volumes on another agent."""
-        call, instance = await _read_call(request, _MoveCall), self._get_instance(request)
+        call, instance = await _read_body(request, _MoveCall), self._get_instance(request)
         self._context.marathon.residents.move(instance, call.host)
         return await self._respond_when_stored(request, instance.id)
 
     async def switch(self, request: web.Request) -> web.Response:
         """Make the instance use the copy of its volumes on the new agent, and end its hold."""
-        call, instance = await _read_call(request, _SwitchCall), self._get_instance(request)
+        call, instance = await _read_body(request, _SwitchCall), self._get_instance(request)
         self._context.marathon.residents.switch(instance, call.incarnation, call.agent_id)
         return await self._respond_when_stored(request, instance.id)
 
@@ -172,7 +172,7 @@ class ResidentRoutes:
 
     async def give_up(self, request: web.Request) -> web.Response:
         """Abandon the instance's volumes on a host that is permanently lost."""
-        call, instance = await _read_call(request, _GiveUpCall), self._get_instance(request)
+        call, instance = await _read_body(request, _GiveUpCall), self._get_instance(request)
         self._context.marathon.residents.give_up(instance, call.host)
         return await self._respond_when_stored(request, instance.id)
 
@@ -181,7 +181,7 @@ class ResidentRoutes:
 
         The instance is held, so that a client can fill the new volumes from a backup.
         """
-        call, instance = await _read_call(request, _StartOverCall), self._get_instance(request)
+        call, instance = await _read_body(request, _StartOverCall), self._get_instance(request)
         self._context.marathon.residents.start_over(instance, call.host, Hold(call.reason))
         return await self._respond_when_stored(request, instance.id)
 
@@ -208,7 +208,7 @@ class ResidentRoutes:
         return make_json_response(request, view) if view else web.Response(status=204)
 
 
-async def _read_call(request: web.Request, call_type: type[Call]) -> Call:
+async def _read_body(request: web.Request, call_type: type[Call]) -> Call:
     """Return the request's JSON body as a struct of the type `call_type`. Raise a 400 error if it does not fit."""
     try:
         return msgspec.convert(await read_json_body(request), call_type)

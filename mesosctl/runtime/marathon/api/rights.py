@@ -236,7 +236,7 @@ def find_foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) ->
     ]
 
 
-def require_override(request: web.Request, marathon: Marathon, ids: Collection[str]) -> None:
+def require_right_to_force(request: web.Request, marathon: Marathon, ids: Collection[str]) -> None:
     """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment that affects foreign apps."""
     if login := get_non_admin_login(request):
         for deployment in (progress.deployment for progress in marathon.deployments):
@@ -305,7 +305,7 @@ def find_forbidden_privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers
     `users` has the Unix accounts of tasks. If each group has its own account, a group's tasks must use that account. A
     login that owns all groups may also use the shared account and `nobody`.
     """
-    default_account, group_account = users.default(spec.id), users.find_group_account(spec.id)
+    default_account, group_account = users.choose_account(spec.id), users.find_group_account(spec.id)
     if group_account is None:
         return find_privileged_fields(spec, default_account)
 

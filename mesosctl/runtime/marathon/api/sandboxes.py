@@ -170,11 +170,11 @@ class _FileAtAgent:
                 headers={hdrs.ACCEPT: "application/json"},
                 allow_redirects=False,
                 ssl=self._tls.context if self._tls else True,
-                server_hostname=self._tls.name(self._host) if self._tls else None,
+                server_hostname=self._tls.choose_expected_name(self._host) if self._tls else None,
             ) as answer:
                 if answer.status == 404:
                     return None
-                return msgspec.json.decode(await _read_json_body(answer, self._host), type=_ReadFile).read_file
+                return msgspec.json.decode(await _read_ok_body(answer, self._host), type=_ReadFile).read_file
         except (aiohttp.ClientError, OSError, msgspec.DecodeError) as error:
             raise _make_read_error(self._host, 502, str(error) or "no answer in time") from None
 
@@ -183,14 +183,14 @@ async def _look_up_agent(session: aiohttp.ClientSession, master: LeadingMaster, 
     """Ask the master for the address of the task's agent. Raise a 404 error if that agent is not registered."""
     url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
     async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
-        listed = msgspec.json.decode(await _read_json_body(answer, place.host), type=_Agents)
+        listed = msgspec.json.decode(await _read_ok_body(answer, place.host), type=_Agents)
     for agent in listed.slaves:
         if agent.id == place.agent_id:
             return agent
     raise _make_unregistered_agent_error(place.host)
 
 
-async def _read_json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
+async def _read_ok_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
     """Return the body of a response, as bytes. Raise ApiError unless the response's status is 200."""
     if answer.status != 200:
         raise _make_read_error(

@@ -201,7 +201,7 @@ class SecretRoutes:
                 uses[name].specs.append(spec)
 
         # Jobs can use secrets too. Each job is described here as an app.
-        for spec in marathon.secrets.more_users():
+        for spec in marathon.secrets.list_other_specs():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
                 uses[name].jobs.add(spec.id)

@@ -19,7 +19,7 @@ from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.authentication import make_authentication_middleware
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
 from mesosctl.runtime.marathon.api.context import LIMITS_KEY, Context
-from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, forbid_caching, require_json
+from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, CorsPolicy, forbid_caching, require_json
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
 from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
 from mesosctl.runtime.marathon.api.errors import ApiError, convert_errors_to_json
@@ -72,7 +72,7 @@ _HANDLER_CLASSES = (
 
 def create_application(context: Context, proxy: Proxy) -> web.Application:
     """Return the aiohttp application, with all routes, middlewares and response hooks."""
-    flags, cors = context.flags, Origins(context.flags)
+    flags, cors = context.flags, CorsPolicy(context.flags)
     cross_site_check = BrowserCheck((flags.hostname,), flags.browser_hosts, cors.allowed)
 
     # A request passes through the middlewares in order.

@@ -12,7 +12,7 @@ from functools import partial
 from aiohttp import web
 
 from mesosctl.runtime.addresses import format_host_and_port
-from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.http.pieces import LazyList
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import (
     Context,
@@ -61,7 +61,7 @@ class Tasks:
         conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in statuses))
 
         # Concurrent requests share one response, so the call of `view` may be delayed. It must therefore read
-        # Marathon's state itself. `Later` is a lazy list, which is rendered while the response is encoded.
+        # Marathon's state itself. `LazyList` is a lazy list, which is rendered while the response is encoded.
         def view() -> object:
             marathon = self._context.marathon
             instances = [
@@ -69,7 +69,7 @@ class Tasks:
                 for instance in list_visible_instances(marathon)
                 if not statuses or instance.condition in conditions
             ]
-            return {"tasks": Later(partial(render_task, marathon), instances)}
+            return {"tasks": LazyList(partial(render_task, marathon), instances)}
 
         return await make_shared_response(self._context, request, view)
 
@@ -115,7 +115,7 @@ async def make_task_table_response(marathon: Marathon, apps: Iterable[App]) -> w
     line with the hosts of its tasks.
     """
     # The lines are encoded in pieces, so that other requests are served meanwhile.
-    lines = await Later(partial(_format_app_lines, marathon), apps).encode_in_pieces(
+    lines = await LazyList(partial(_format_app_lines, marathon), apps).encode_in_pieces(
         lambda entries: "".join(map(str, entries)).encode()
     )
     return web.Response(text=b"".join(lines).decode(), content_type="text/plain")

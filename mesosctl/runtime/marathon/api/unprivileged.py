@@ -175,10 +175,10 @@ class _PrivilegeReview:
         docker = container.docker if container and container.type == "DOCKER" else None
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
-        self._never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
+        self._is_marked_never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
         """Whether Marathon has marked the app as never running as root. The agent then picks the container's user."""
         self._can_be_root_inside = (
-            self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
+            self._in_docker and not self._is_marked_never_root and is_root_inside(bool(spec.user), parameters)
         )
         """Whether a process in the app's Docker container is root, or can become root."""
 
@@ -216,7 +216,7 @@ class _PrivilegeReview:
 
     def _check_app(self, spec: app.App) -> Iterator[tuple[str, str]]:
         """Check an app's user, its environment variables and its use of the host's network."""
-        if self._never_root:
+        if self._is_marked_never_root:
             if (spec.user or "").partition(":")[0] in ("root", "0"):
                 yield "user", f"root {_NEEDS_ADMIN}; use one of the image's accounts, or UID:GID"
         elif spec.user or not self._in_docker:

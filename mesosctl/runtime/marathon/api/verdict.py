@@ -39,9 +39,9 @@ class VerdictRoutes:
         self._context = context
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.post(PATH, self.judge)]
+        return [web.post(PATH, self.dry_run)]
 
-    async def judge(self, request: web.Request) -> web.Response:
+    async def dry_run(self, request: web.Request) -> web.Response:
         """Do a dry run of the change in the request's body, and respond with the verdict."""
         amend_audit_entry(request, changes=False)  # the audit log records a dry run only if it is refused
         try:
@@ -53,16 +53,16 @@ class VerdictRoutes:
             raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
 
         review = ChangeReview(self._describe_cluster_services(), self._count_instances_with_volumes)
-        await self._rehearse_tree(request, change, review)
+        await self._dry_run_tree_changes(request, change, review)
 
         jobs = JobAdmission(self._context, request)
         presence = Presence.NEW if change.create_only else Presence.ANY  # whether a job may already exist
         for raw in change.jobs:
-            jobs.rehearse(raw, presence, review)
+            jobs.dry_run(raw, presence, review)
             await _yield_to_other_requests(request)
         return make_json_response(request, review.build_verdict())
 
-    async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
+    async def _dry_run_tree_changes(self, request: web.Request, change: Change, review: ChangeReview) -> None:
         """Do a dry run of the changes to apps, pods and groups, and record the outcome in `review`.
 
         To carry out the change, a client would send several API requests. These requests are simulated in order, and
@@ -74,7 +74,7 @@ class VerdictRoutes:
         restarted_ids: set[str] = set()
 
         for edits in split_into_requests(change):
-            result = await admission.rehearse(new_root, edits, review)
+            result = await admission.dry_run(new_root, edits, review)
             new_root = result.root
             restarted_ids.update(result.restarted)
             await _yield_to_other_requests(request)
@@ -99,10 +99,14 @@ class VerdictRoutes:
 
         # Could a restart start a second copy of a task that still runs on an unreachable host?
         for id in sorted(restarted_ids):
-            if (spec := find_spec(new_root, id)) and spec.instances and (hosts := self._find_awaited_hosts(id)):
+            if (
+                (spec := find_spec(new_root, id))
+                and spec.instances
+                and (hosts := self._find_hosts_of_unreplaced_tasks(id))
+            ):
                 review.warnings.append(warn_of_second_copy(id, hosts))
 
-    def _find_awaited_hosts(self, app_id: str) -> set[str]:
+    def _find_hosts_of_unreplaced_tasks(self, app_id: str) -> set[str]:
         """Return the unreachable hosts on which the app has a task that Marathon will never replace by itself.
 
         Marathon waits for such a task forever, because the app's `unreachableStrategy` is "disabled". An instance with
@@ -129,7 +133,7 @@ class VerdictRoutes:
         # Until an ingress has reported its settings, the defaults are assumed.
         default_settings = IngressFacts() if marathon.has_ingress else None
         return ClusterServices(
-            marathon.serving.facts() or default_settings,
+            marathon.serving.get_ingress_settings() or default_settings,
             marathon.has_names,
             apache_mesos=self._context.flags.apache_mesos,
         )

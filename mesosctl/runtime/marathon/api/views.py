@@ -14,7 +14,7 @@ from collections.abc import Collection
 from functools import partial
 from typing import Any
 
-from mesosctl.runtime.http.pieces import later_if_many
+from mesosctl.runtime.http.pieces import make_lazy_if_long
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.statistics import compute_task_statistics, count_tasks
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -92,7 +92,7 @@ def render_app(context: Context, app: App, embed: Collection[str]) -> Json:
     if COUNTS in embed:
         view |= count_tasks(marathon, instances)
     if TASKS in embed:
-        view["tasks"] = later_if_many(partial(render_task, marathon), instances)
+        view["tasks"] = make_lazy_if_long(partial(render_task, marathon), instances)
     if DEPLOYMENTS in embed:
         view["deployments"] = [{"id": id} for id in marathon.list_deployment_ids(app.id)]
     if STATISTICS in embed:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
-from mesosctl.runtime.marathon.core.host_sight import HostSight
+from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
 from mesosctl.runtime.protocol.cluster import AgentInfo
@@ -39,7 +39,9 @@ Applying them takes a pass over all instances, and after a failover the master d
 class AgentWatch:
     """Follows the master's news about agents, and answers questions about the agent of an instance."""
 
-    def __init__(self, clock: Clock, effects: MarathonEffects, instances: Instances, reachability: HostSight) -> None:
+    def __init__(
+        self, clock: Clock, effects: MarathonEffects, instances: Instances, reachability: HostReachability
+    ) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
@@ -82,7 +84,7 @@ class AgentWatch:
             del self._unanswered[task_id]
             self._informed_at = self._clock.monotonic()
 
-    def seconds_in_sight(self, instance: Instance) -> float:
+    def seconds_observable(self, instance: Instance) -> float:
         """Return a lower bound on how long Marathon has been able to receive status updates of the instance's tasks.
 
         The result is 0 while Marathon is disconnected, and until the current master has sent a status for each of these

@@ -142,7 +142,7 @@ class Crashes:
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
         # The last two crashes had different causes, so this is no loop, and the new task is not expected to crash.
-        has_health_checks = app.checked
+        has_health_checks = app.has_health_checks
         if series.is_new_cause and (healthy or not has_health_checks):
             return None
 

@@ -227,9 +227,9 @@ class Deployments:
     ) -> None:
         self._clock = clock
         self._effects = effects
-        self._changed = changed
-        self._stopped = stopped
-        self._finished = finished
+        self._on_desired_state_changed = changed
+        self._on_app_removed = stopped
+        self._on_succeeded = finished
         self._runs: dict[str, _Run] = {}
         self._lock_holders: dict[str, _Run] = {}
         """The deployment that locks each app, by app id."""
@@ -321,7 +321,7 @@ class Deployments:
 
         run.busy.discard(app_id)
         if run.begun[app_id] == "StopApplication":
-            self._stopped(app_id)
+            self._on_app_removed(app_id)
         if not run.busy:
             self._publish(events.deployment_step_success(run.deployment, run.deployment.steps[run.step - 1]))
             self._begin_next_step(run)
@@ -331,7 +331,7 @@ class Deployments:
         deployment = run.deployment
         if run.step == len(deployment.steps):
             self._end_run(run)
-            self._finished(deployment)
+            self._on_succeeded(deployment)
             self._publish(events.deployment_success(deployment))
             return
 
@@ -341,7 +341,7 @@ class Deployments:
         for action in step.actions:
             run.busy.add(action.app)
             run.begun[action.app] = action.name
-            self._changed(action.app)
+            self._on_desired_state_changed(action.app)
 
     def _end_run(self, run: _Run) -> None:
         """Forget a finished or cancelled deployment, unlock its apps, and remove it from the store."""
@@ -351,7 +351,7 @@ class Deployments:
                 del self._lock_holders[app_id]
                 # After a cancellation, the app's instances may not match the tree. Have them reconciled now, and not
                 # only at the next periodic check.
-                self._changed(app_id)
+                self._on_desired_state_changed(app_id)
         self._effects.persist((DeploymentRemoved(run.deployment.id),), lambda: None)
 
     def _publish(self, event: events.Event) -> None:

@@ -73,14 +73,14 @@ class _Failing(NamedTuple):
     details: FailingInstances
 
 
-class _Unplaced(NamedTuple):
+class _Waiting(NamedTuple):
     """What is known about an app's instances that wait for an agent to run on. `obstacle` is the reason."""
 
     obstacle: Obstacle
     details: WaitingInstances
 
 
-class _NextStep(NamedTuple):
+class _DeploymentWait(NamedTuple):
     """What a deployment is waiting for, as a keyword and as a message."""
 
     waits_for: WaitsFor
@@ -217,7 +217,7 @@ class Diagnoser:
         turn: AppTurn,
         active: Sequence[Instance],
         failing: _Failing | None,
-        waiting: _Unplaced | None,
+        waiting: _Waiting | None,
     ) -> DeploymentProgress:
         """Return how far the deployment has got with this app, and what the deployment is waiting for."""
         launched = [instance for instance in active if instance.task]
@@ -226,18 +226,18 @@ class Diagnoser:
         pending = [instance for instance in new if not self._ready(instance)]
 
         if turn.waits_for:
-            wait = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
+            wait = _DeploymentWait(WaitsFor.OTHER_APPS, f"waiting for {_join_names(sorted(turn.waits_for))}")
         # `current` means that the app's current configuration crashes, and not only an old one.
         elif failing and failing.details.current:
-            wait = _NextStep(WaitsFor.CRASHES, failing.cause.message)
+            wait = _DeploymentWait(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
-            wait = _NextStep(WaitsFor.PLACEMENT, waiting.obstacle.message)
+            wait = _DeploymentWait(WaitsFor.PLACEMENT, waiting.obstacle.message)
         else:
-            wait = self._find_next_step(app, pending)
+            wait = self._explain_deployment_wait(app, pending)
 
         # `app.checked` means that the app has health checks.
         ready_count, serving_count = len(new) - len(pending), sum(map(self._is_serving, old))
-        goal_word = "healthy" if app.checked else "running"
+        goal_word = "healthy" if app.has_health_checks else "running"
         numbers = f"{ready_count} of {app.instances} instances {goal_word}"
         if old:
             numbers = f"{ready_count} of {app.instances} new instances {goal_word}, {serving_count} old still serving"
@@ -262,28 +262,30 @@ class Diagnoser:
     def _is_running(self, instance: Instance) -> bool:
         return instance.condition is Condition.RUNNING and not self._agents.is_absent(instance)
 
-    def _find_next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
+    def _explain_deployment_wait(self, app: RunSpec, pending: Sequence[Instance]) -> _DeploymentWait:
         """Return what a deployment is waiting for, given that its instances neither crash nor lack an agent.
 
         `pending` are the new instances that have a task but are not ready yet.
         """
         running = [instance for instance in pending if instance.condition is Condition.RUNNING]
-        if not_yet_healthy := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
+        if not_yet_healthy := [
+            instance for instance in running if app.has_health_checks and not self._health.healthy(instance)
+        ]:
             error = next(filter(None, map(self._health.last_error, not_yet_healthy)), "")
-            return _NextStep(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
+            return _DeploymentWait(WaitsFor.HEALTH_CHECK, _append_error("waiting for the health check", error), error)
         if running:
             error = next(filter(None, map(self._readiness.last_error, running)), "")
-            return _NextStep(WaitsFor.READINESS_CHECK, _append_error("waiting for the readiness check", error))
+            return _DeploymentWait(WaitsFor.READINESS_CHECK, _append_error("waiting for the readiness check", error))
 
         instances = self._instances.list_by_app(app.id)
         leaving = sum(instance.goal is not Goal.RUNNING for instance in instances if instance.task)
         if leaving and not pending:
             noun = "instance" if leaving == 1 else "instances"
-            return _NextStep(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
+            return _DeploymentWait(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
         # An instance with volumes cannot be replaced until its reserved resources have grown to fit the new definition.
-        if any(self._launcher.resizer.is_lacking(instance) for instance in instances if instance.task):
-            return _NextStep(WaitsFor.LAUNCH, "reserving more resources")
-        return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
+        if any(self._launcher.resizer.needs_larger_reservation(instance) for instance in instances if instance.task):
+            return _DeploymentWait(WaitsFor.LAUNCH, "reserving more resources")
+        return _DeploymentWait(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _count_instances(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
         """Count the app's desired, running, healthy and old instances. Only new instances count as running or
@@ -292,7 +294,7 @@ class Diagnoser:
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
         running = [instance for instance in new if self._is_running(instance)]
-        healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
+        healthy = sum(self._health.healthy(instance) is True for instance in running) if app.has_health_checks else None
         return InstanceCounts(
             desired=app.instances, running=len(running), healthy=healthy, old=len(launched) - len(new)
         )
@@ -344,7 +346,7 @@ class Diagnoser:
 
     def _diagnose_waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
-    ) -> _Unplaced | None:
+    ) -> _Waiting | None:
         """Explain why instances are still in the launch queue or are unreachable. Return None if there are none.
 
         A queued instance is not reported while it is merely starting: during its backoff, or while an offer can still
@@ -354,7 +356,7 @@ class Diagnoser:
         unreachable = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined = self._launcher.list_declined_offers(app.id)
         # This is None during the backoff after a crash.
-        seconds_without_offer = self._launcher.seconds_ready(app.id)
+        seconds_without_offer = self._launcher.seconds_waiting_for_offer(app.id)
         refusal = self._find_refusal_to_launch(queued) if queued else None
         # While Marathon enlarges an instance's reservation, it expects an offer that contains the result.
         expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
@@ -397,7 +399,7 @@ class Diagnoser:
             constraints=obstacle.constraints,
             shortages=obstacle.shortages,
         )
-        return _Unplaced(obstacle, details)
+        return _Waiting(obstacle, details)
 
     def _explain_lost_hosts(self, app: RunSpec, active: Sequence[Instance], obstacle: Obstacle) -> Obstacle:
         """Return the obstacle, reworded if the waiting instances are replacements for tasks on unreachable hosts."""
@@ -423,7 +425,7 @@ class Diagnoser:
         reason = "no other agent meets its constraints" if obstacle.cause == "constraint" else obstacle.message
         return obstacle._replace(message=f"{message}; it cannot be replaced yet: {reason}")
 
-    def _diagnose_blocked_resizes(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
+    def _diagnose_blocked_resizes(self, active: Sequence[Instance], turn: AppTurn | None) -> _Waiting | None:
         """Report the instances with volumes whose reserved resources cannot grow to fit the new definition.
 
         Such an instance can neither start nor be replaced. Return None if there is no such instance.
@@ -431,7 +433,7 @@ class Diagnoser:
         resizer = self._launcher.resizer
         deployment_began_at = parse_version(turn.deployment.version) if turn else 0.0
         blocked: list[tuple[Instance, Obstacle]] = []
-        for instance in filter(resizer.is_lacking, active):
+        for instance in filter(resizer.needs_larger_reservation, active):
             # Whether the deployment would replace this running instance now, if its reservation were large enough.
             is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING
             if (known_obstacle := resizer.obstacle(instance)) and (is_due or instance.task is None):
@@ -450,7 +452,7 @@ class Diagnoser:
             hosts=hosts,
             shortages=obstacle.shortages,
         )
-        return _Unplaced(obstacle, details)
+        return _Waiting(obstacle, details)
 
     def _fits_in_place_of_old(
         self, app: RunSpec, active: Sequence[Instance], declined: Sequence[DeclinedOffer]

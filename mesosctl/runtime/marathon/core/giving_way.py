@@ -82,7 +82,7 @@ class GivingWay:
         )
 
         offers = [declined.offer for declined in self._launcher.list_declined_offers(app.id)]
-        seconds_waiting_for_offer = self._launcher.seconds_ready(app.id) or 0.0
+        seconds_waiting_for_offer = self._launcher.seconds_waiting_for_offer(app.id) or 0.0
         waited = min(seconds_connected, seconds_waiting_for_offer, self._instances.seconds_unchanged(app.id))
         if waited < _OFFER_WAIT_SECONDS * (1 if offers else _WAIT_FACTOR_WITHOUT_OFFERS):
             return None
@@ -137,7 +137,7 @@ class GivingWay:
         return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 
     def _is_serving(self, instance: Instance) -> bool:
-        has_health_checks = instance.app.checked
+        has_health_checks = instance.app.has_health_checks
         is_healthy = not has_health_checks or bool(self._health.healthy(instance))
         return instance.condition is Condition.RUNNING and is_healthy
 

@@ -36,7 +36,7 @@ import msgspec
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
-from mesosctl.runtime.marathon.core.host_sight import HostSight
+from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, InstanceTask, ReadinessResult
 from mesosctl.runtime.marathon.core.task_info import is_run_by_agent
@@ -65,7 +65,7 @@ class _Watch:
         self.results: list[HealthResult | None] = [None] * check_count
         self.excused: dict[int, HealthResult] = {}
         """The last failure of each check that is in its grace period. The API shows it, but it decides nothing."""
-        self.unheard: set[int] = set()
+        self.unprobed: set[int] = set()
         """The checks that Marathon runs itself, and whose first probe has not finished yet."""
         self.unconnected: set[int] = set()
         """Checks whose last probe got no connection."""
@@ -90,14 +90,14 @@ class HealthChecks:
         clock: Clock,
         effects: MarathonEffects,
         instances: Instances,
-        sight: HostSight,
+        sight: HostReachability,
         failed: Callable[[Instance, str], None],
         changed: Callable[[str], None],
     ) -> None:
         self._clock = clock
         self._effects = effects
         self._instances = instances
-        self._sight = sight
+        self._reachability = sight
         self._failed = failed
         self._changed = changed
         self._watched: dict[str, _Watch] = {}
@@ -108,7 +108,7 @@ class HealthChecks:
         watch = self._watched.get(instance.task_id)
         return tuple(watch.results) if watch else (None,) * len(instance.app.healthChecks)
 
-    def get_results_for_clients(self, instance: Instance) -> tuple[HealthResult | None, ...]:
+    def get_results_for_api(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the results that the API shows. Unlike `results`, they include failures in the grace period."""
         watch = self._watched.get(instance.task_id)
         if watch is None or not watch.excused:
@@ -134,7 +134,7 @@ class HealthChecks:
         `is_inherited` means that an earlier leader launched the instance. That leader's results are lost, so the checks
         are assumed to have passed before.
         """
-        has_health_checks = instance.app.checked
+        has_health_checks = instance.app.has_health_checks
         if not has_health_checks:
             return True
         if isinstance(instance.app, Pod):
@@ -168,12 +168,12 @@ class HealthChecks:
         first_cause = next(filter(None, causes), "")
         return " ".join(first_cause[:_MAX_ERROR_CHARACTERS].split())
 
-    def heard(self, instance: Instance) -> bool:
+    def has_probed_all_checks(self, instance: Instance) -> bool:
         """Return whether each check that Marathon runs on the instance has finished a probe, with any outcome."""
         if not instance.app.healthChecks:
             return True
         watch = self._watched.get(instance.task_id)
-        return watch is not None and not watch.unheard
+        return watch is not None and not watch.unprobed
 
     def watch(self, instance: Instance) -> None:
         """Start the health checks of a running instance, unless they have been started already."""
@@ -187,7 +187,7 @@ class HealthChecks:
         watch = self._watched[instance.task_id] = _Watch(len(instance.app.healthChecks), started)
         for number, check in enumerate(instance.app.healthChecks):
             if not is_run_by_agent(check):
-                watch.unheard.add(number)
+                watch.unprobed.add(number)
                 # As in the original Marathon, `delaySeconds` applies only to the checks that agents run.
                 first_delay = min(check.intervalSeconds, _FIRST_PROBE_DELAY_SECONDS)
                 self._schedule_probe(watch, instance.task_id, number, max(0.0, first_delay - age))
@@ -222,7 +222,7 @@ class HealthChecks:
         # Do this before any early return. Otherwise the check would never be probed again, and an upgrade would keep
         # waiting for its first probe.
         self._schedule_probe(watch, probe.task_id, probe.number, check.intervalSeconds)
-        self._mark_heard(instance, watch, probe.number)
+        self._mark_probed(instance, watch, probe.number)
 
         alive = _has_probe_passed(check, result)
         # A probe that was under way when the agent was lost says nothing about the task.
@@ -230,7 +230,7 @@ class HealthChecks:
             return
         if result.connected:
             watch.unconnected.discard(probe.number)
-            self._sight.note_answer(instance)
+            self._reachability.note_answer(instance)
         else:
             watch.unconnected.add(probe.number)
 
@@ -246,12 +246,12 @@ class HealthChecks:
             return
 
         self._publish(events.failed_health_check(instance, check))
-        count_strike = partial(self._judge_failure, probe, watch.results[probe.number])
+        count_strike = partial(self._count_strike, probe, watch.results[probe.number])
         if result.connected:
-            count_strike(is_host_in_sight=True)
+            count_strike(is_host_reachable=True)
         else:
             # Test whether Marathon can reach the host at all. `count_strike` is later called with the result.
-            self._sight.check(instance, count_strike)
+            self._reachability.check(instance, count_strike)
 
     def _measure_run_time(self, instance: Instance) -> float:
         """Return for how many seconds the instance's task has been running.
@@ -282,7 +282,7 @@ class HealthChecks:
         target = _find_check_address(instance, check)
         if target is None:
             # Without an address no probe can be sent, so an upgrade must not wait for the first probe.
-            self._mark_heard(instance, watch, number)
+            self._mark_probed(instance, watch, number)
         # Do not probe an unreachable task. The failures would kill it sooner than its `unreachableStrategy` allows.
         if target is None or instance.condition is not Condition.RUNNING:
             self._schedule_probe(watch, task_id, number, max(1, check.intervalSeconds))
@@ -308,10 +308,10 @@ class HealthChecks:
         has_never_passed = last is None or last.first_success is None
         return has_never_passed and self._clock.monotonic() < watch.started + check.gracePeriodSeconds
 
-    def _mark_heard(self, instance: Instance, watch: _Watch, number: int) -> None:
+    def _mark_probed(self, instance: Instance, watch: _Watch, number: int) -> None:
         """Note that a check is no longer unprobed. Report the app as changed, because an upgrade may wait for this."""
-        if number in watch.unheard:
-            watch.unheard.remove(number)
+        if number in watch.unprobed:
+            watch.unprobed.remove(number)
             self._changed(instance.app_id)
 
     def _record_result(self, instance: Instance, watch: _Watch, number: int, alive: bool, cause: str) -> None:
@@ -344,7 +344,7 @@ class HealthChecks:
             self._publish(events.instance_health_changed(instance, health_after))
             self._changed(instance.app_id)
 
-    def _judge_failure(self, probe: Probe, failure: HealthResult | None, is_host_in_sight: bool) -> None:
+    def _count_strike(self, probe: Probe, failure: HealthResult | None, is_host_reachable: bool) -> None:
         """Count a failed probe as a strike, unless the network explains it. Kill the task after too many strikes.
 
         `failure` is the check's result as it was recorded for this probe. `is_host_reachable` tells whether Marathon
@@ -359,7 +359,7 @@ class HealthChecks:
         if latest is None or latest.alive:
             return
 
-        if not is_host_in_sight:
+        if not is_host_reachable:
             # The next failure does not count either: its probe may have been sent before the network recovered.
             watch.strikes[probe.number] = -1
             return

@@ -28,7 +28,7 @@ RETRY_SECONDS = 300.0
 """A port that seems to be behind a firewall is tried again after this time, because its agent may have been down."""
 
 
-class HostSight:
+class HostReachability:
     """Finds out whether Marathon can reach a host, by connecting to the port of its agent."""
 
     def __init__(self, clock: Clock, effects: MarathonEffects) -> None:

@@ -48,7 +48,7 @@ from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonE
 from mesosctl.runtime.marathon.core.fallbacks import DEFAULT_STRATEGY, REMEMBER_SECONDS
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
-from mesosctl.runtime.marathon.core.host_sight import HostSight
+from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.replaced_tasks import ReplacedTasks
@@ -138,7 +138,7 @@ class InstanceLifecycle:
         crashes: Crashes,
         history: Histories,
         replaced: ReplacedTasks,
-        sight: HostSight,
+        sight: HostReachability,
         definition: Callable[[Instance], RunSpec],
         reconcile_soon: Callable[[], None],
     ) -> None:
@@ -152,7 +152,7 @@ class InstanceLifecycle:
         self._crashes = crashes
         self._history = history
         self._replaced = replaced
-        self._sight = sight
+        self._reachability = sight
         self.kills = KillQueue(options, clock, effects, definition)
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
@@ -205,16 +205,16 @@ class InstanceLifecycle:
         status = _with_last_known_details(status, task)
         # The answer to a reconciliation has no uuid and needs no acknowledgement. Skip it if it brings no news.
         # Otherwise every reconciliation would rewrite every instance in the store.
-        if last_status is not None and status.uuid is None and _is_same(last_status, status):
+        if last_status is not None and status.uuid is None and _is_same_status(last_status, status):
             return
 
         if last_status is None or last_status.state is not status.state:
-            self._announce_state(instance, status)
-            self._note_forced_end(instance, task, status)
+            self._publish_task_state(instance, status)
+            self._record_forced_kill(instance, task, status)
         instance = _with_status(instance, task_id, condition, status, self._clock.now())
         instance = with_running_hostname(instance)
         instance = _with_volume_states(instance, status)
-        instance = self._sight.with_agent_port(instance)
+        instance = self._reachability.with_agent_port(instance)
         condition = _combine_task_conditions(instance)
 
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
@@ -228,10 +228,10 @@ class InstanceLifecycle:
             if any(task.condition.terminal for task in instance.tasks):
                 self._handle_partly_ended_pod(instance)
 
-    def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
+    def _publish_task_state(self, instance: Instance, status: TaskStatus) -> None:
         """Publish a task's new state and, if it is a failure, store it as the app's `lastTaskFailure`."""
         event = self._publish(events.status_update(instance, status.task_id.value, status))
-        if is_host_stopping(status) or _has_never_arrived(instance, status):
+        if is_host_stopping(status) or _is_launch_lost(instance, status):
             return
         if status.state in _LAST_TASK_FAILURE_STATES:
             self._store_failure(event, status.state, status.message or "")
@@ -239,7 +239,7 @@ class InstanceLifecycle:
         elif status.state is TaskState.TASK_KILLED and status.healthy is False:
             self._store_failure(event, status.state, _KILLED_AS_UNHEALTHY + (status.message or "unknown"))
 
-    def _note_forced_end(self, instance: Instance, task: InstanceTask, status: TaskStatus) -> None:
+    def _record_forced_kill(self, instance: Instance, task: InstanceTask, status: TaskStatus) -> None:
         """Add an incident to the history if the task was killed because it did not stop within its grace period."""
         if instance.agent and (seconds := label_value(status.labels, KILLED_AFTER)):
             message = f"instance on {instance.agent.host} did not stop within its grace period of {seconds} s"
@@ -863,7 +863,7 @@ def _never_started(task: InstanceTask) -> bool:
     return task.status.state is TaskState.TASK_ERROR or task.status.reason in _ENDED_IN_LAUNCH
 
 
-def _has_never_arrived(instance: Instance, status: TaskStatus) -> bool:
+def _is_launch_lost(instance: Instance, status: TaskStatus) -> bool:
     """Return whether the launch never reached the agent.
 
     The sign is that an unreachable agent returns and does not know the task, and that the task was never seen running.
@@ -872,7 +872,7 @@ def _has_never_arrived(instance: Instance, status: TaskStatus) -> bool:
     return is_unknown and instance.condition.unreachable and all(task.started_at is None for task in instance.tasks)
 
 
-def _is_same(last: TaskStatus, status: TaskStatus) -> bool:
+def _is_same_status(last: TaskStatus, status: TaskStatus) -> bool:
     """Return whether two statuses differ at most in when and why they were sent."""
     return (last.state, last.healthy, last.check_status, last.container_status) == (
         status.state,

@@ -114,7 +114,7 @@ class Instances:
                     pairs.append((task.id, instance.agent.id if instance.agent else None))
         return pairs
 
-    def reserves(self, reservation_id: str) -> bool:
+    def is_reservation_needed(self, reservation_id: str) -> bool:
         """Return whether an instance needs this reservation, as its own or as its spare."""
         return reservation_id in self._id_by_reservation or reservation_id in self._id_by_spare
 
@@ -187,7 +187,7 @@ class Instances:
                 self._effects.publish(events.add_timestamp(events.instance_changed(instance), self._clock.now()))
             self._changed(instance.app_id)
 
-    def announce(self, app_id: str) -> None:
+    def report_app_changed(self, app_id: str) -> None:
         """Call `changed` for an app, after a change that affects the app but is not stored in its instances."""
         self._changed(app_id)
 

@@ -90,7 +90,7 @@ class _RunWatch:
     """When the master was last asked to launch, report or kill its task."""
     awaits_exit_code: bool = False
     """Whether the master has reported a failure without an exit code, so that the agent's own update is awaited."""
-    in_sight_since: float | None = None
+    observable_since: float | None = None
     """Since when updates of the task have been able to arrive. None until the current master has sent a status for
     it.
     """
@@ -202,7 +202,9 @@ class JobRunner:
             return violation.message
         if not entry.declined:
             return "no agent has made an offer"
-        return find_obstacle(entry.app, list(entry.declined.values()), (), self._matcher.roles(entry.app)).message
+        return find_obstacle(
+            entry.app, list(entry.declined.values()), (), self._matcher.get_accepted_roles(entry.app)
+        ).message
 
     def check(self, job: JobSpec) -> None:
         """Check that the job is within the limits and small enough to be stored. Raise ValidationError if not."""
@@ -297,7 +299,7 @@ class JobRunner:
         """Ask the master about all tasks of jobs, and ask for offers if runs are waiting."""
         self._connected = True
         for entry, run in self._iter_active_runs():
-            entry.watches[run.id].in_sight_since = None
+            entry.watches[run.id].observable_since = None
         self.reconcile(least_age=0.0)
         if self._waiting:
             self._want_offers()
@@ -389,8 +391,8 @@ class JobRunner:
             return True
 
         watch = entry.watches[run.id]
-        if watch.in_sight_since is None:
-            watch.in_sight_since = self._clock.monotonic()
+        if watch.observable_since is None:
+            watch.observable_since = self._clock.monotonic()
         is_reconciliation = status.uuid is None
         if status.state is TaskState.TASK_FAILED and is_reconciliation and not watch.awaits_exit_code:
             # The master's answer to a reconciliation lacks the exit code. Wait for the agent to resend its own update.
@@ -500,7 +502,7 @@ class JobRunner:
         info = make_task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
 
         watch, now = entry.watches[run.id], self._clock.monotonic()
-        entry.watches[run.id] = _RunWatch(watch.created, launched=now, contacted=now, in_sight_since=now)
+        entry.watches[run.id] = _RunWatch(watch.created, launched=now, contacted=now, observable_since=now)
         entry.declined = {}
         latest_tasks = (*run.tasks, task)[-job_runs.KEPT_TASKS :]
         self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=latest_tasks))
@@ -527,7 +529,7 @@ class JobRunner:
         elif not (task.started_at or job_runs.is_unreachable(task)):
             # Count only the time in which updates could arrive. Suppose that a task was starting when the master or
             # Marathon went down. It may have been running ever since.
-            waited = 0.0 if watch.in_sight_since is None else now - watch.in_sight_since
+            waited = 0.0 if watch.observable_since is None else now - watch.observable_since
             if waited > self._options.launch_timeout:
                 self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
 

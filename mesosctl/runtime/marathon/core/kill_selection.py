@@ -91,12 +91,12 @@ def select_surplus(
     candidates = list(instances)
     chosen: list[Instance] = []
     while len(chosen) < count and (conflicting := _find_conflict(app, candidates, healthy)):
-        chosen += _select_least_proven(app, conflicting, count=1, healthy=healthy)
+        chosen += _select_preferring_young(app, conflicting, count=1, healthy=healthy)
         candidates.remove(chosen[-1])
-    return (*chosen, *_select_least_proven(app, candidates, count - len(chosen), healthy))
+    return (*chosen, *_select_preferring_young(app, candidates, count - len(chosen), healthy))
 
 
-def _select_least_proven(
+def _select_preferring_young(
     app: RunSpec, instances: Sequence[Instance], count: int, healthy: Callable[[Instance], bool | None]
 ) -> tuple[Instance, ...]:
     """Choose like `select`, but among running instances of unknown health always take the youngest.
@@ -108,7 +108,7 @@ def _select_least_proven(
 
     def is_unproven(instance: Instance) -> bool:
         """Return whether the instance runs, but its health checks have no result yet."""
-        has_health_checks = instance.app.checked
+        has_health_checks = instance.app.has_health_checks
         return instance.condition is Condition.RUNNING and has_health_checks and healthy(instance) is None
 
     # `select` has chosen some number of instances of unknown health. Take the same number, but the youngest.
@@ -150,7 +150,7 @@ def _count_working(instances: Sequence[Instance], healthy: Callable[[Instance], 
     """Count the instances that are running and, if they have health checks, healthy."""
     running = (instance for instance in instances if instance.condition is Condition.RUNNING)
     # `app.checked` means that the app has health checks.
-    return sum(not instance.app.checked or bool(healthy(instance)) for instance in running)
+    return sum(not instance.app.has_health_checks or bool(healthy(instance)) for instance in running)
 
 
 def _rank_condition(instance: Instance) -> int:

@@ -54,8 +54,8 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     make_release_operations,
     make_reserve_operations,
     make_volume,
+    mark_as_reserved,
     new_reservation,
-    reserve,
 )
 from mesosctl.runtime.marathon.core.pod_info import make_executor_info, make_task_group
 from mesosctl.runtime.marathon.core.resident_containers import assign_hostname, has_lasting_hostname, hostname_at_launch
@@ -124,7 +124,7 @@ class _OfferUse:
     turns: deque[str]
     """The ids of the apps that may still launch an instance on this offer, in the order in which they are tried."""
     operations: list[Offer.Operation]
-    site_turns: deque[str]
+    spare_candidates: deque[str]
     """The ids of the instances that may still reserve a spare on this offer."""
     launched: list[Instance] = field(default_factory=list)
     """The instances that were launched on this offer, or got a spare on it."""
@@ -317,7 +317,7 @@ class Launcher:
         until = self._backoff.until(app)
         return max(0.0, until - self._clock.monotonic()) if until else 0.0
 
-    def seconds_ready(self, app_id: str) -> float | None:
+    def seconds_waiting_for_offer(self, app_id: str) -> float | None:
         """Return for how long the app's next instance has been waiting for nothing but an offer.
 
         Return None if no instance is waiting, or the app's backoff is still running.
@@ -340,7 +340,7 @@ class Launcher:
         return next((violation.message for violation in self._secrets.violations(app)), None)
 
     def roles(self, app: RunSpec) -> Collection[str]:
-        return self.matcher.roles(app)
+        return self.matcher.get_accepted_roles(app)
 
     def _get_backoff_end(self, app: RunSpec) -> float:
         """Return the end of the app's backoff in seconds since the epoch, or 0 if it has none."""
@@ -455,7 +455,7 @@ class Launcher:
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
-            refuse_seconds = min(self.matcher.maintenance_left(offer, now) or longest, longest)
+            refuse_seconds = min(self.matcher.seconds_until_maintenance_ends(offer, now) or longest, longest)
             by_seconds.setdefault(refuse_seconds, []).append(offer)
         for seconds, declined in by_seconds.items():
             self._effects.decline(declined, seconds)
@@ -476,7 +476,7 @@ class Launcher:
             remaining=remaining,
             turns=turns,
             operations=[*resizing, *self._release_unneeded(remaining)],
-            site_turns=deque(self._instances.needing_site),
+            spare_candidates=deque(self._instances.needing_site),
         )
 
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
@@ -504,16 +504,16 @@ class Launcher:
         """Add one more thing to an offer. A spare reservation has priority, then an instance, and then a run of a
         job.
         """
-        if self._reserve_one(use):
+        if self._reserve_next_spare(use):
             return True
-        if (yield from self._launch_one(use)):
+        if (yield from self._launch_next_instance(use)):
             return True
         return (yield from self._launch_job(use))
 
-    def _reserve_one(self, use: _OfferUse) -> bool:
+    def _reserve_next_spare(self, use: _OfferUse) -> bool:
         """Reserve a spare for one instance on the offer. Return False if no waiting instance fits."""
-        while use.site_turns and not use.is_full:
-            instance = self._instances.needing_site.get(use.site_turns.popleft())
+        while use.spare_candidates and not use.is_full:
+            instance = self._instances.needing_site.get(use.spare_candidates.popleft())
             # Skip an instance whose spare was only just made. The spare shows up only in a later offer, and until then
             # the instance would get another spare on every offer.
             if instance is None or (instance.spare and instance.spare.reservation.id in self._unconfirmed):
@@ -555,7 +555,7 @@ class Launcher:
         if self._instances.needing_site:
             self._want_offers()
 
-    def _launch_one(self, use: _OfferUse) -> _Attempts:
+    def _launch_next_instance(self, use: _OfferUse) -> _Attempts:
         """Try the waiting apps on an offer until an app launches an instance. Return whether that happened.
 
         An app that has been tried is taken out of `use.turns`. `_launch` puts the app back if it should be tried again.
@@ -697,7 +697,7 @@ class Launcher:
         The master may offer a reservation in several parts. The last part contains the volumes.
         """
         for id, resources in remaining.reserved.items():
-            if not self._instances.reserves(id):
+            if not self._instances.is_reservation_needed(id):
                 # Until the volumes have been offered, the reservation stays in `_unneeded`, which keeps Marathon from
                 # suppressing offers.
                 if id in self._unneeded and find_volumes(resources, self._unneeded[id]) is not None:
@@ -714,7 +714,7 @@ class Launcher:
         reservation = new_reservation(app, id, match.volumes, self._random)
 
         def mark_reserved(resources: Iterable[Resource]) -> list[Resource]:
-            return reserve(resources, reservation.id, self._framework_id, self._options.role, principal)
+            return mark_as_reserved(resources, reservation.id, self._framework_id, self._options.role, principal)
 
         allocations = tuple(
             allocation._replace(resources=tuple(mark_reserved(allocation.resources)))
@@ -735,7 +735,7 @@ class Launcher:
         self._checked_early.discard(instance.id)
 
         if isinstance(spec, Pod):
-            tasks = make_task_group(spec, instance, match, self._options.task_users.default(spec.id), secrets)
+            tasks = make_task_group(spec, instance, match, self._options.task_users.choose_account(spec.id), secrets)
             group = _Operation.LaunchGroup(
                 make_executor_info(spec, instance, match, self._framework_id),
                 TaskGroupInfo(tuple(map(ask_for_early_check, tasks) if is_checked_early else tasks)),

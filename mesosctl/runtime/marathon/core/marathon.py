@@ -48,7 +48,7 @@ from mesosctl.runtime.marathon.core.effects import (
 from mesosctl.runtime.marathon.core.giving_way import GivingWay
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
-from mesosctl.runtime.marathon.core.host_sight import HostSight
+from mesosctl.runtime.marathon.core.host_sight import HostReachability
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
@@ -158,11 +158,13 @@ class Marathon:
             options, clock, effects, self._instances, self._choose_definition, self._random, self.secrets
         )
         self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
-        self.secrets.more_users = lambda: self.jobs.apps
+        self.secrets.list_other_specs = lambda: self.jobs.apps
 
         self._replaced = ReplacedTasks(clock, effects)
-        self._sight = HostSight(clock, effects)
-        self._health = HealthChecks(clock, effects, self._instances, self._sight, self._on_unhealthy, self._queue.add)
+        self._reachability = HostReachability(clock, effects)
+        self._health = HealthChecks(
+            clock, effects, self._instances, self._reachability, self._on_unhealthy, self._queue.add
+        )
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
@@ -170,7 +172,7 @@ class Marathon:
 
         self.routes = RouteTable(self)
         self.serving = Serving(clock, self, self.routes)
-        self.agents = AgentWatch(clock, effects, self._instances, self._sight)
+        self.agents = AgentWatch(clock, effects, self._instances, self._reachability)
         self._diagnoser = Diagnoser(
             clock,
             self._instances,
@@ -197,7 +199,7 @@ class Marathon:
             self.crashes,
             self.history,
             self._replaced,
-            self._sight,
+            self._reachability,
             self._choose_definition,
             self._queue.run_soon,
         )
@@ -213,9 +215,9 @@ class Marathon:
         )
 
         self._health_view = HealthView(
-            healthy=self._health_for_kills,
+            healthy=self._get_health_for_kill_selection,
             ready=self._is_ready,
-            heard=self._health.heard,
+            heard=self._health.has_probed_all_checks,
             serves=lambda instance: self.upstream_state(instance) == "ready",
             may_serve=self._may_serve,
         )
@@ -243,7 +245,7 @@ class Marathon:
         for instance in instances:
             with self._launcher.faults.contain_errors(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
-                self.residents.resume(instance)
+                self.residents.resume_hold(instance)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
 
@@ -295,7 +297,7 @@ class Marathon:
 
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """Return the latest result of each of the instance's health checks. A check without a result yields None."""
-        return self._health.get_results_for_clients(instance)
+        return self._health.get_results_for_api(instance)
 
     def healthy(self, instance: Instance) -> bool | None:
         """Return whether the instance is healthy, or None if that is unknown or it has no health checks."""
@@ -335,7 +337,7 @@ class Marathon:
             return None
         if instance.condition is Condition.RUNNING:
             # `app.checked` means that the app has health checks.
-            healthy = self.healthy(instance) if instance.app.checked else True
+            healthy = self.healthy(instance) if instance.app.has_health_checks else True
             if healthy is not False:
                 return "ready" if healthy and self.passes_readiness(instance) else "unknown"
         elif not instance.condition.unreachable:
@@ -523,7 +525,7 @@ class Marathon:
             case Purpose.PORT:
                 self.ports.handle_probe_result(probe, result)
             case Purpose.HOST:
-                self._sight.handle_probe_result(probe, result)
+                self._reachability.handle_probe_result(probe, result)
         self._queue.run_soon()
 
     # Changes of the tree.
@@ -695,7 +697,7 @@ class Marathon:
     def _reconcile_app(self, app_id: str) -> None:
         with self._launcher.faults.contain_errors(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
-            self.ports.follow(app_id, self._specs.get(app_id))
+            self.ports.update_app(app_id, self._specs.get(app_id))
 
     def _launch_and_kill(self, app_id: str) -> None:
         """Work out an app's desired state, and launch and kill what the reconciler decides.
@@ -712,7 +714,7 @@ class Marathon:
             # Without a definition, the app has been removed, and its remaining instances must be removed too.
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, count=0, remove=True)
         if desired.app.resident:
-            desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
+            desired = _replace(desired, lacks_room=self._is_waiting_for_resize(desired, instances))
 
         result = reconcile(desired, instances, self._health_view)
         if not (result.kill or result.launch):
@@ -742,7 +744,7 @@ class Marathon:
             self.history.record_incident(instance, EventKind.KILLED, message)
             self._lifecycle.stop(instance)
 
-    def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
+    def _is_waiting_for_resize(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
         """Return whether an old instance cannot be replaced yet, because its reservation is too small.
 
         As a side effect, this starts to resize the reservations that must grow.
@@ -750,7 +752,7 @@ class Marathon:
         resizer, configuration = self._launcher.resizer, config_version(desired.app)
         resizer.review(desired.app.id, is_deploying=bool(self.list_deployment_ids(desired.app.id)))
         old = (instance for instance in instances if instance.task and config_version(instance.app) != configuration)
-        return desired.count > 0 and any(resizer.is_lacking(instance) for instance in old)
+        return desired.count > 0 and any(resizer.needs_larger_reservation(instance) for instance in old)
 
     def _count_room_in_queue(self, app_id: str) -> int:
         """Return how many more of the app's instances may be added to the launch queue.
@@ -805,7 +807,7 @@ class Marathon:
         """Return whether the instance runs and has passed its checks. This starts readiness checks if necessary."""
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING:
             return False
-        if instance.app.checked and not self._health.healthy(instance):
+        if instance.app.has_health_checks and not self._health.healthy(instance):
             return False
         return self._readiness.ready(instance)
 
@@ -826,7 +828,7 @@ class Marathon:
             return False
         return self._health.may_serve(instance, is_inherited=is_inherited)
 
-    def _health_for_kills(self, instance: Instance) -> bool | None:
+    def _get_health_for_kill_selection(self, instance: Instance) -> bool | None:
         """Return the instance's health for choosing what to kill.
 
         A failure that the network may have caused counts as unknown (None).
@@ -859,7 +861,9 @@ class Marathon:
                 self._lifecycle.remove_ended(instance)
 
         offering_agent_ids = {offer.agent_id.value for offer in offers}
-        self._ask_about(instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids)
+        self._ask_master_about(
+            instance for instance in lost if instance.agent and instance.agent.id in offering_agent_ids
+        )
 
     def _list_lost_instances(self) -> list[Instance]:
         """Return the unreachable instances that were replaced, but whose tasks may still be running.
@@ -869,7 +873,7 @@ class Marathon:
         """
         return [*self._instances.fallbacks.values(), *self._replaced.all()]
 
-    def _ask_about(self, lost: Iterable[Instance]) -> None:
+    def _ask_master_about(self, lost: Iterable[Instance]) -> None:
         """Ask the master about unreachable tasks.
 
         If the master was elected after a task became unreachable, it does not report the task's end unless it is asked.
@@ -885,9 +889,9 @@ class Marathon:
 
     def _check_overdue(self) -> None:
         """Handle overdue launches, drop expired records of replaced tasks, and ask about unreachable tasks."""
-        self._lifecycle.check_overdue(self.agents.seconds_in_sight)
+        self._lifecycle.check_overdue(self.agents.seconds_observable)
         self._replaced.drop_expired()
-        self._ask_about(self._list_lost_instances())
+        self._ask_master_about(self._list_lost_instances())
 
     def _reconcile_tasks(self, least_age: float = 0.0) -> None:
         """Ask the master for the status of all tasks.

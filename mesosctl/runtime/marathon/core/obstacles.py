@@ -83,7 +83,7 @@ def find_obstacle(
     if not candidates:
         return Obstacle(
             "constraint",
-            _describe_slow_constraint(app, declined) or _describe_unmet_constraints(matches, len(declined)),
+            _describe_regex_timeout(app, declined) or _describe_unmet_constraints(matches, len(declined)),
             matches,
         )
     is_constrained = len(candidates) < len(declined)
@@ -181,7 +181,7 @@ def _count_constraint_matches(
         yield ConstraintMatch(constraint_words, matching_agent_count)
 
 
-def _describe_slow_constraint(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
+def _describe_regex_timeout(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
     """Return a message about the first constraint whose regular expression has timed out, or None."""
     agents = [declined_offer.offer.agent for declined_offer in declined]
     for constraint in app.constraints:

@@ -149,13 +149,13 @@ class Matcher:
 
         reasons = set()
         pool = remaining.pool.copy()
-        roles = self.roles(app)
+        roles = self.get_accepted_roles(app)
         if not pool.has_any_for(roles):
             reasons.add(Reason.ROLE)
         is_region_allowed = self._is_region_allowed(app, remaining.agent)
         if not is_region_allowed or not meets_constraints(app.constraints, remaining.agent, placed):
             reasons.add(Reason.CONSTRAINT)
-        if self.maintenance_left(remaining.offer, now):
+        if self.seconds_until_maintenance_ends(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
         if _lacks_docker(app, remaining.offer):
             reasons.add(Reason.DOCKER)
@@ -171,7 +171,7 @@ class Matcher:
             return _sort_reasons(reasons)
         return Match(remaining.agent, allocations, tuple(filter(None, volumes)), pool)
 
-    def roles(self, app: RunSpec) -> Collection[str]:
+    def get_accepted_roles(self, app: RunSpec) -> Collection[str]:
         """Return the roles whose resources a new instance of the app may take."""
         if app.resident:
             # An app with persistent volumes makes its own reservations, from unreserved resources.
@@ -188,7 +188,7 @@ class Matcher:
         reasons = set()
         if volumes is None or not resources or not _are_volumes_as_defined(app, reservation, volumes):
             reasons.add(Reason.RESERVATION)
-        if self.maintenance_left(remaining.offer, now):
+        if self.seconds_until_maintenance_ends(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
         if _lacks_docker(app, remaining.offer):
             reasons.add(Reason.DOCKER)
@@ -238,7 +238,7 @@ class Matcher:
             allocations.append(MatchedResources(tuple(taken), host_ports))
         return tuple(allocations)
 
-    def maintenance_left(self, offer: Offer, now: float) -> float:
+    def seconds_until_maintenance_ends(self, offer: Offer, now: float) -> float:
         """Return the seconds until the agent's maintenance window closes, or 0 if the agent may be used.
 
         The agent may be used until `draining_seconds` before the window opens. It may always be used if Marathon's

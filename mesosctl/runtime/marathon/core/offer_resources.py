@@ -323,7 +323,9 @@ def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], rand
     return Reservation(task_id, tuple(volumes))
 
 
-def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str, principal: str) -> list[Resource]:
+def mark_as_reserved(
+    resources: Iterable[Resource], id: str, framework_id: str, role: str, principal: str
+) -> list[Resource]:
     """Return copies of the resources that are marked as reserved, and labelled with `id` and `framework_id`.
 
     `id` is the id of the reservation.

@@ -61,11 +61,11 @@ class PortChecks:
         self._clock = clock
         self._effects = effects
         self._instances = instances
-        self._has_names = has_names
+        self._has_service_discovery = has_names
         self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
         """The tests by app id, and then by task id and index of the port."""
 
-    def follow(self, app_id: str, spec: RunSpec | None) -> None:
+    def update_app(self, app_id: str, spec: RunSpec | None) -> None:
         """Forget the app's tasks that have ended, and start probing the ports that have a VIP.
 
         Marathon calls this whenever it has reconciled the app. Probing early means that the state of these ports is
@@ -106,7 +106,9 @@ class PortChecks:
         with a VIP, and the ports that are mapped into the container.
         """
         expected = (
-            _list_checked_ports(instance.app) or self._list_vip_ports(instance.app) or _list_mapped_ports(instance.app)
+            _list_health_check_ports(instance.app)
+            or self._list_vip_ports(instance.app)
+            or _list_mapped_ports(instance.app)
         )
         took = 0.0
         for index in expected[:_MAX_PROBED_PORTS]:
@@ -231,7 +233,7 @@ class PortChecks:
 
     def _list_vip_ports(self, spec: RunSpec) -> list[int]:
         """Return the indexes of the app's ports that have a VIP, or none if this cluster provides no VIPs."""
-        if not self._has_names():
+        if not self._has_service_discovery():
             return []
         vips, _errors = vip_labels(spec)
         return sorted({vip.port_index for vip in vips if vip.port_index < _MAX_PROBED_PORTS})
@@ -240,7 +242,7 @@ class PortChecks:
         return max(0.0, self._clock.now() - instance.since)
 
 
-def _list_checked_ports(spec: RunSpec) -> list[int]:
+def _list_health_check_ports(spec: RunSpec) -> list[int]:
     """Return the indexes of the ports that the app's health checks refer to."""
     if isinstance(spec, Pod):
         checks = (container.healthCheck for container in spec.containers if container.healthCheck)

@@ -116,17 +116,17 @@ def reconcile(desired: DesiredState, instances: Sequence[Instance], view: Health
 
     fallbacks = list(filter(is_fallback, instances))
     if not fallbacks:
-        return _reach_state(desired, instances, view)
+        return _reconcile_regular_instances(desired, instances, view)
 
     others = [instance for instance in instances if not is_fallback(instance)]
-    result = _reach_state(desired, others, view)
+    result = _reconcile_regular_instances(desired, others, view)
     if desired.keep:
         return result
-    expendable = _find_expendable(desired, fallbacks, others, view, is_done=result.done)
+    expendable = _find_unneeded_fallbacks(desired, fallbacks, others, view, is_done=result.done)
     return result._replace(kill=(*result.kill, *expendable))
 
 
-def _find_expendable(
+def _find_unneeded_fallbacks(
     desired: DesiredState, fallbacks: list[Instance], others: list[Instance], view: HealthView, *, is_done: bool
 ) -> list[Instance]:
     """Return the fallbacks that the app no longer needs.
@@ -151,7 +151,9 @@ def _find_expendable(
     return outdated + select_expendable(rest, desired.count - serving_count, view.may_serve)
 
 
-def _reach_state(desired: DesiredState, instances: Sequence[Instance], view: HealthView) -> ReconcileResult:
+def _reconcile_regular_instances(
+    desired: DesiredState, instances: Sequence[Instance], view: HealthView
+) -> ReconcileResult:
     """Return the next actions for the instances that are not fallbacks."""
     configuration = config_version(desired.app)
     outdated = {

@@ -33,18 +33,18 @@ class ReplacedTasks:
     def __init__(self, clock: Clock, effects: MarathonEffects) -> None:
         self._clock = clock
         self._effects = effects
-        self._of_app: dict[str, dict[str, Instance]] = {}
-        self._of_task: dict[str, Instance] = {}
+        self._by_app: dict[str, dict[str, Instance]] = {}
+        self._by_task: dict[str, Instance] = {}
 
     def load(self, records: Iterable[Instance]) -> None:
         for record in records:
             self._index(record)
 
     def all(self) -> list[Instance]:
-        return [record for records in self._of_app.values() for record in records.values()]
+        return [record for records in self._by_app.values() for record in records.values()]
 
     def list_by_app(self, app_id: str) -> list[Instance]:
-        return list(self._of_app.get(app_id, {}).values())
+        return list(self._by_app.get(app_id, {}).values())
 
     def add(self, instance: Instance) -> None:
         """Record an unreachable instance that Marathon has just removed from its live instances.
@@ -59,7 +59,7 @@ class ReplacedTasks:
 
     def note_end(self, task_id: str) -> None:
         """Drop the record of a task that has ended, if there is one."""
-        if record := self._of_task.get(task_id):
+        if record := self._by_task.get(task_id):
             self.drop(record)
 
     def drop_expired(self) -> None:
@@ -67,19 +67,19 @@ class ReplacedTasks:
             self.drop(record)
 
     def drop(self, record: Instance) -> None:
-        records = self._of_app[record.app_id]
+        records = self._by_app[record.app_id]
         del records[record.id]
         if not records:
-            del self._of_app[record.app_id]
+            del self._by_app[record.app_id]
         for task in record.tasks:
-            self._of_task.pop(task.id, None)
+            self._by_task.pop(task.id, None)
         self._effects.persist((InstanceRemoved(record.id),), lambda: None)
 
     def _index(self, record: Instance) -> None:
-        self._of_app.setdefault(record.app_id, {})[record.id] = record
+        self._by_app.setdefault(record.app_id, {})[record.id] = record
         # A pod has one task for each container, and keeps running after a container has finished. Leave out finished
         # tasks, so that a repeated report of their end does not drop the record.
-        self._of_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
+        self._by_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
 
     def _has_expired(self, instance: Instance) -> bool:
         return self._clock.now() - instance.lost_at >= REMEMBER_SECONDS

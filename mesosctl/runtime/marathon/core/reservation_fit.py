@@ -63,21 +63,21 @@ class ReservationFit:
 
         existing = {volume.path: volume for volume in recorded_volumes(instance)}
         for name, volume in persistent_volumes(spec):
-            self._find_disk(name, volume, existing.get(name))
+            self._allocate_disk(name, volume, existing.get(name))
 
         needed, used = list_demands(spec), _list_demands_in_use(instance)
         for name in ("cpus", "mem", "disk", "gpus"):
-            self._find_scalar(name, _sum_demands(needed, name) - _sum_demands(used, name))
+            self._allocate_scalar(name, _sum_demands(needed, name) - _sum_demands(used, name))
 
         held_ports = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
-        self._find_ports([port for demand in needed for port in demand.ports if port is not None], held_ports)
+        self._allocate_ports([port for demand in needed for port in demand.ports if port is not None], held_ports)
 
     @property
-    def is_short(self) -> bool:
+    def lacks_room(self) -> bool:
         """Whether the agent has too few resources or ports for the definition."""
         return bool(self.shortages or self.missing_ports)
 
-    def _find_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
+    def _allocate_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
         """Set aside the disk space that a volume needs beyond its existing size, or record a shortage."""
         if existing:
             missing_size, disk_directory = volume.size - existing.size, existing.root
@@ -89,7 +89,7 @@ class ReservationFit:
         # A volume of the type "root" is on the agent's default disk. A volume of another type needs all its space on a
         # single additional disk. An existing volume can only grow on the disk that it is on.
         if volume.type == "root":
-            if idle := self._find_scalar("disk", missing_size):
+            if idle := self._allocate_scalar("disk", missing_size):
                 self.disks[name] = idle[0]
         elif disk := self.surplus.take_disk(replace(volume, size=missing_size), self._own_roles, disk_directory):
             self.disks[name] = disk
@@ -100,7 +100,7 @@ class ReservationFit:
                 Shortage("disk", missing_size, self.free.largest_disk(volume, _UNRESERVED_ROLES, disk_directory))
             )
 
-    def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
+    def _allocate_scalar(self, name: str, amount: float) -> Sequence[Resource]:
         """Set aside an amount of a scalar resource, or record a shortage. Return the part that is already reserved."""
         if amount <= 0:
             return ()
@@ -111,7 +111,7 @@ class ReservationFit:
         self.to_reserve += taken or ()
         return self.surplus.take_scalar(name, reserved, self._own_roles) or ()
 
-    def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
+    def _allocate_ports(self, needed: Sequence[int], held: set[int]) -> None:
         """Set aside the `needed` ports, except for the ports `held` by the instance's tasks. Record any that are
         missing.
 

@@ -91,7 +91,7 @@ class ResidentInstances:
         self._awaiting_readiness: set[str] = set()
         """Ids of the instances that have not passed their readiness checks since their hold ended."""
 
-    def resume(self, instance: Instance) -> None:
+    def resume_hold(self, instance: Instance) -> None:
         """Continue the hold of an instance that a new leader has loaded from the store.
 
         The lease starts again from its full length, because the old leader's clock may differ from ours.
@@ -117,7 +117,7 @@ class ResidentInstances:
             unreachable=instance.condition is Condition.UNREACHABLE,
             suspended=instance.goal is Goal.STOPPED,
             ready=self._is_ready(instance),
-            has_health_checks=instance.app.checked,
+            has_health_checks=instance.app.has_health_checks,
             awaits_readiness=self._awaits_readiness(instance),
             awaits_first_start=_awaits_first_start(instance),
             launch_error=_get_launch_error(instance),
@@ -147,7 +147,7 @@ class ResidentInstances:
 
     # Holds.
 
-    def add(self, instance_id: str, app: RunSpec, hold: Hold) -> None:
+    def add_held_instance(self, instance_id: str, app: RunSpec, hold: Hold) -> None:
         """Give an app a new instance that is suspended and held, so that it gets volumes without ever running."""
         now = self._clock.now()
         instance = Instance(
@@ -192,13 +192,13 @@ class ResidentInstances:
         if instance.hold is None or reason not in ("", instance.hold.reason):
             return
         if instance.move is None:
-            instance = self._without_spare(instance)
+            instance = self._release_spare(instance)
         if instance.suspended and instance.reservation is None:
             self._lifecycle.stop(instance)
         else:
             self._put_released(instance)
 
-    def rename(self, instance: Instance, hostname: str) -> None:
+    def set_hostname(self, instance: Instance, hostname: str) -> None:
         """Set the container's host name of a held instance.
 
         Some programs store their data under the host name. Restored data therefore needs the host name that it was
@@ -323,10 +323,10 @@ class ResidentInstances:
             return
         if instance.move.switched_at is not None:
             # Returning would silently discard whatever was written to the copy.
-            if not _can_return(instance):
+            if not _can_return_to_old_site(instance):
                 raise ResidentConflict(instance, "has run on the copy, so its old volumes are out of date")
             instance = _swap_site_and_spare(instance)
-        self._instances.put(_replace(self._without_spare(instance), move=None), quiet=True)
+        self._instances.put(_replace(self._release_spare(instance), move=None), quiet=True)
         # Ask for offers, because a reservation can only be released when it is offered.
         self._launcher.look_for_reservation()
 
@@ -339,7 +339,7 @@ class ResidentInstances:
         site, spare = instance.site, instance.spare
         if spare and spare.agent.host == host:
             self._abandon_spare(instance)
-        elif site and site.agent.host == host and _can_return(instance):
+        elif site and site.agent.host == host and _can_return_to_old_site(instance):
             self._abandon_spare(_swap_site_and_spare(instance))
         elif site and site.agent.host == host:
             self._history.note_lost_volumes(instance)
@@ -355,7 +355,7 @@ class ResidentInstances:
         self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
         self._launcher.look_for_reservation()
 
-    def _without_spare(self, instance: Instance) -> Instance:
+    def _release_spare(self, instance: Instance) -> Instance:
         """Have the launcher release the spare's reservation, and return the instance without its spare."""
         if instance.spare and instance.spare.reservation.confirmed:
             self._launcher.release(instance.spare.reservation)
@@ -365,7 +365,7 @@ class ResidentInstances:
         """Return whether the instance runs, is meant to keep running, and passes its health checks if it has any."""
         if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING or instance.hold:
             return False
-        return not instance.app.checked or bool(self._is_healthy(instance))
+        return not instance.app.has_health_checks or bool(self._is_healthy(instance))
 
     def _awaits_readiness(self, instance: Instance) -> bool:
         """Return whether an instance has yet to pass its readiness checks after a hold. This call starts the checks."""
@@ -415,7 +415,7 @@ def _get_launch_error(instance: Instance) -> str:
     return ""
 
 
-def _can_return(instance: Instance) -> bool:
+def _can_return_to_old_site(instance: Instance) -> bool:
     """Return whether the instance has switched, but its original volumes are certainly still up to date.
 
     The instance must have no task at all, because a task that is being launched may start at any moment.

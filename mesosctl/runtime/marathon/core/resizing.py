@@ -33,7 +33,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     ResourcePool,
     make_reserve_operations,
     make_volume,
-    reserve,
+    mark_as_reserved,
     volumes_by_id,
 )
 from mesosctl.runtime.marathon.core.reservation_fit import (
@@ -58,7 +58,7 @@ _ATTEMPTS_UNTIL_REFUSED = 3
 _Operation = Offer.Operation
 
 
-class _Stage(Enum):
+class _ResizeStage(Enum):
     LACKING = auto()
     """No offer has shown yet that the reservation suffices."""
     SUFFICIENT = auto()
@@ -79,7 +79,7 @@ class _Resize:
 
     situation: object
     since: float
-    stage: _Stage
+    stage: _ResizeStage
     obstacle: Obstacle | None = None
     operation: Offer.Operation.Type | None = None
     attempts: int = 0
@@ -120,7 +120,7 @@ class Resizer:
     @property
     def wants_offers(self) -> bool:
         self._resizes = {id: resize for id, resize in self._resizes.items() if self._instances.get(id)}
-        return any(resize.stage is not _Stage.EXACT for resize in self._resizes.values())
+        return any(resize.stage is not _ResizeStage.EXACT for resize in self._resizes.values())
 
     def review(self, app_id: str, *, is_deploying: bool) -> None:
         """Start the resizes that a resident app needs. Call this after any change to the app or its instances.
@@ -147,14 +147,14 @@ class Resizer:
     def forget(self, app_id: str) -> None:
         self._deployed_at.pop(app_id, None)
 
-    def is_lacking(self, instance: Instance) -> bool:
+    def needs_larger_reservation(self, instance: Instance) -> bool:
         """Return whether the instance's reservation is not yet known to suffice for its next definition."""
         resize = self._resizes.get(instance.id)
-        return resize is not None and resize.stage is _Stage.LACKING
+        return resize is not None and resize.stage is _ResizeStage.LACKING
 
     def is_growing(self, instance: Instance) -> bool:
         """Return whether an operation to grow the instance's reservation has been sent, and its result is awaited."""
-        return self.is_lacking(instance) and self._resizes[instance.id].operation is not None
+        return self.needs_larger_reservation(instance) and self._resizes[instance.id].operation is not None
 
     def is_unfinished(self, instance: Instance) -> bool:
         """Return whether the instance's reservation or volumes still have to grow before its next start.
@@ -163,14 +163,19 @@ class Resizer:
         """
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
         defined = defined_sizes(self._definition(instance)) if sizes else {}
-        return self.is_lacking(instance) or any(size > sizes.get(name, 0) for name, size in defined.items())
+        return self.needs_larger_reservation(instance) or any(
+            size > sizes.get(name, 0) for name, size in defined.items()
+        )
 
     def obstacle(self, instance: Instance) -> Obstacle | None:
         """Return why the instance's reservation cannot grow, if an offer has shown a reason."""
-        return self._resizes[instance.id].obstacle if self.is_lacking(instance) else None
+        return self._resizes[instance.id].obstacle if self.needs_larger_reservation(instance) else None
 
     def seconds_waited(self, lacking: Instance) -> float:
-        """Return how long the instance has waited for its reservation to grow. `is_lacking` must be true for it."""
+        """Return how long the instance has waited for its reservation to grow.
+
+        `needs_larger_reservation` must be true for it.
+        """
         return self._clock.monotonic() - self._resizes[lacking.id].since
 
     def use_offer(
@@ -189,7 +194,7 @@ class Resizer:
             with self._faults.contain_errors(instance.app_id, "resize its reservation"):
                 free, steps = self._plan_next_step(instance, remaining, framework_id)
                 operations += steps
-                if steps or self.is_lacking(instance):
+                if steps or self.needs_larger_reservation(instance):
                     reserved = {id: idle for id, idle in remaining.reserved.items() if id != instance.reservation.id}
                     remaining = remaining._replace(pool=free, reserved=reserved)
         return remaining, operations
@@ -199,7 +204,7 @@ class Resizer:
         offered = filter(None, map(self._instances.find_by_reservation, remaining.reserved))
         instances = {instance.id: instance for instance in offered}
         for id, resize in self._resizes.items():
-            instance = None if resize.stage is _Stage.EXACT else self._instances.get(id)
+            instance = None if resize.stage is _ResizeStage.EXACT else self._instances.get(id)
             if instance and instance.agent and instance.agent.id == remaining.agent.id:
                 instances[id] = instance
         return list(filter(_is_resizable, instances.values()))
@@ -221,28 +226,30 @@ class Resizer:
 
         fit = self._compute_fit(synced, idle, remaining.pool)
         needs_volumes = bool(fit.disks) and synced.task is None
-        is_lacking = fit.is_short or bool(fit.to_reserve) or needs_volumes
+        needs_larger_reservation = fit.lacks_room or bool(fit.to_reserve) or needs_volumes
         surplus = fit.surplus.resources()
-        if not (is_lacking or surplus or synced.id in self._resizes):
+        if not (needs_larger_reservation or surplus or synced.id in self._resizes):
             return remaining.pool, []
 
         resize = self._get_or_start_resize(synced)
-        if not is_lacking:
-            self._set_stage(synced, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
+        if not needs_larger_reservation:
+            self._set_stage(synced, resize, _ResizeStage.SUFFICIENT if surplus else _ResizeStage.EXACT)
             if surplus and self._may_release_surplus(synced):
                 unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
                 return remaining.pool, [unreserve]
             return remaining.pool, []
 
-        self._set_stage(synced, resize, _Stage.LACKING)
+        self._set_stage(synced, resize, _ResizeStage.LACKING)
         # Reserve nothing unless the agent has room for everything.
-        if fit.is_short:
+        if fit.lacks_room:
             resize.obstacle = make_no_room_obstacle(remaining.agent.host, fit.shortages, fit.missing_ports)
             return remaining.pool, []
 
         if fit.to_reserve:
             options = self._options
-            reserved = reserve(fit.to_reserve, reservation_id, framework_id, options.role, options.principal or "")
+            reserved = mark_as_reserved(
+                fit.to_reserve, reservation_id, framework_id, options.role, options.principal or ""
+            )
             operations = make_reserve_operations(reserved, volumes=())
         else:
             operations = self._make_volume_operations(synced, fit, idle)
@@ -305,11 +312,11 @@ class Resizer:
             make_refusal_obstacle(host, operation.type) if resize.attempts >= _ATTEMPTS_UNTIL_REFUSED else None
         )
 
-    def _set_stage(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
+    def _set_stage(self, instance: Instance, resize: _Resize, stage: _ResizeStage) -> None:
         """Set the stage of a resize. If the stage has changed, have the app reconciled."""
         if stage is not resize.stage:
             resize.stage = stage
-            self._instances.announce(instance.app_id)
+            self._instances.report_app_changed(instance.app_id)
 
     def _may_release_surplus(self, instance: Instance) -> bool:
         """Return whether the new definition has been in place long enough for a surplus to be released."""
@@ -329,8 +336,8 @@ class Resizer:
         if resize is None or resize.situation != situation:
             # Compute the fit for an empty offer. Any need beyond what the instance already uses then shows as a
             # shortage.
-            needs_more = self._compute_fit(instance, idle=(), free=ResourcePool(())).is_short
-            stage = _Stage.LACKING if needs_more else _Stage.SUFFICIENT
+            needs_more = self._compute_fit(instance, idle=(), free=ResourcePool(())).lacks_room
+            stage = _ResizeStage.LACKING if needs_more else _ResizeStage.SUFFICIENT
             resize = self._resizes[instance.id] = _Resize(situation, self._clock.monotonic(), stage)
         return resize
 

@@ -41,11 +41,11 @@ class Revives:
         self._interval = interval
         self._clock = clock
         self._revive = revive
-        self._delays = delays
+        self._list_backoff_ends = delays
         self.sent = 0
         """The number of revives that were sent."""
         self._last_sent_at = -inf
-        self._requested_for = inf
+        self._requested_send_time = inf
         """The earliest time for which a revive is requested."""
         self._answered = False
         """Whether any offers have been answered since the last revive."""
@@ -64,8 +64,8 @@ class Revives:
             # The app's backoff is still running or has only just ended, so the limit for crash loops applies.
             send_at = max(delay_ends, self._last_sent_at + _RETRY_SECONDS)
 
-        if send_at < self._requested_for:
-            self._requested_for = send_at
+        if send_at < self._requested_send_time:
+            self._requested_send_time = send_at
             self._schedule()
 
     def record_answers(self, declined: int) -> None:
@@ -79,7 +79,7 @@ class Revives:
 
     def cancel(self) -> None:
         """Drop all requests."""
-        self._requested_for = inf
+        self._requested_send_time = inf
         self._schedule()
 
     def reset(self) -> None:
@@ -102,7 +102,7 @@ class Revives:
         if self._timer:
             self._timer.cancel()
             self._timer = None
-        wait = max(self._requested_for, self._compute_earliest_time()) - self._clock.monotonic()
+        wait = max(self._requested_send_time, self._compute_earliest_time()) - self._clock.monotonic()
         if wait <= 0:
             self._send()
         elif wait < inf:
@@ -113,11 +113,11 @@ class Revives:
         ends.
         """
         self._timer = None
-        self._requested_for = inf
+        self._requested_send_time = inf
         self._answered = False
         self._last_sent_at = self._clock.monotonic()
         self.sent += 1
         self._revive()
 
-        if later := [end for end in self._delays() if end > self._last_sent_at]:
+        if later := [end for end in self._list_backoff_ends() if end > self._last_sent_at]:
             self.request(min(later))

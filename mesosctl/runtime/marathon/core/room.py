@@ -81,7 +81,7 @@ class RoomForApp:
             amounts.append(f"ports:[{','.join(ports)}]")
 
         # The freed resources need a role. Any role that the app accepts gives the same result.
-        role = next(iter(self._matcher.roles(instance.app)))
+        role = next(iter(self._matcher.get_accepted_roles(instance.app)))
         return Resources.parse(";".join(amounts), default_role=role)
 
 

@@ -109,7 +109,7 @@ class SecretStore:
     ) -> None:
         self.sealed: Mapping[str, SealedSecret] = {} if sealed is None else sealed
         """The stored secrets, by name. The caller updates this whenever it stores a secret."""
-        self.more_users: Callable[[], Iterable[RunSpec]] = tuple
+        self.list_other_specs: Callable[[], Iterable[RunSpec]] = tuple
         """Returns definitions that may use secrets but are not apps or pods, such as jobs. By default there are none.
 
         The API consults this so that it does not remove a secret that is in use.

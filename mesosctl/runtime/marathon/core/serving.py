@@ -42,7 +42,7 @@ _WORST_FIRST = (UrlState.NOT_SERVED, UrlState.PENDING, UrlState.UNKNOWN, UrlStat
 _replace = msgspec.structs.replace
 
 
-class _Received(NamedTuple):
+class _ReceivedReport(NamedTuple):
     """The latest report of one ingress host, and when it arrived on the monotonic clock."""
 
     report: IngressReport
@@ -90,7 +90,7 @@ class Serving:
         self._clock = clock
         self._workloads = workloads
         self._routes = routes
-        self._received: dict[str, _Received] = {}
+        self._received: dict[str, _ReceivedReport] = {}
         """The latest report of each host, ordered from the least to the most recent."""
         self._first_report_at: float | None = None
 
@@ -106,7 +106,7 @@ class Serving:
             for fault in report.faults[key]
         )
         faults_since = {fault_key: known_since.get(fault_key, now) for fault_key in fault_keys}
-        self._received[report.host] = _Received(report, now, faults_since)
+        self._received[report.host] = _ReceivedReport(report, now, faults_since)
 
         if len(self._received) > _MAX_REMEMBERED_HOSTS:
             least_recent_host = next(iter(self._received))
@@ -114,12 +114,12 @@ class Serving:
         if self._first_report_at is None:
             self._first_report_at = now
 
-    def facts(self) -> IngressFacts | None:
+    def get_ingress_settings(self) -> IngressFacts | None:
         """Return the settings of the ingress from the latest report, or None if there is no ingress or no report."""
         if not self._received or not self._workloads.has_ingress:
             return None
         latest = next(reversed(self._received.values()))
-        return _extract_facts(latest.report)
+        return _extract_settings(latest.report)
 
     def list_urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
         """Return all URLs of the app, each with its state. A pod has none."""
@@ -214,8 +214,8 @@ class Serving:
         A URL is marked as `required` if the app's labels ask for it, the app should have instances, and this ingress is
         responsible for the route. An app counts as not served while a required URL is not served.
         """
-        route, settings = port.requested, self.facts() or IngressFacts()
-        is_asked_for = _is_asked_for(port.app_routes, route)
+        route, settings = port.requested, self.get_ingress_settings() or IngressFacts()
+        is_asked_for = _is_requested_by_labels(port.app_routes, route)
         template = AppUrl(
             url="",
             port_index=route.index,
@@ -251,7 +251,7 @@ class Serving:
         """
         if not self._workloads.has_ingress:
             return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
-        if problem := _find_definition_problem(port, name, self.facts()):
+        if problem := _find_definition_problem(port, name, self.get_ingress_settings()):
             return problem
         if not hosts:
             message = "the ingress does not report what it serves; it may be older than Marathon"
@@ -283,7 +283,7 @@ class Serving:
         for fault in report.faults.get(port.key, ()):
             if fault.concerns(name):
                 return self._make_fault_finding(port, host, [fault], f"{fault.message} on {host}")
-        if name and port.requested.redirects and _extract_facts(report).lacks_https:
+        if name and port.requested.redirects and _extract_settings(report).lacks_https:
             message = "it redirects to HTTPS, but the ingress has no certificate"
             return _Finding(UrlState.NOT_SERVED, UrlReason.NO_HTTPS, message, (host,), port.age)
 
@@ -331,12 +331,12 @@ def _find_definition_problem(port: _Port, name: str | None, settings: IngressFac
         # The app has an invalid label for this port.
         problems = (problem for problem in app_routes.exposure.label_problems if problem.port_index == route.index)
         reason = UrlReason.BAD_LABEL
-        message = next(problem.sentence for problem in problems if problem.ends_service)
+        message = next(problem.sentence for problem in problems if problem.blocks_port)
     elif holder := app_routes.find_holder(route, f"host name {name}" if name else f"port {route.port}"):
         reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
     elif name is None and route.port is None:
         reason, message = UrlReason.BAD_LABEL, f"the port with the index {route.index} has no host name or service port"
-    elif name is None and route.port and settings and not settings.allows(route.port):
+    elif name is None and route.port and settings and not settings.allows_service_port(route.port):
         ranges = ", ".join(str(first) if first == last else f"{first}-{last}" for first, last in settings.service_ports)
         reason = UrlReason.PORT_NOT_ALLOWED
         message = f"port {route.port} is not in ingress.service_ports ({ranges or 'none'})"
@@ -372,7 +372,7 @@ def _make_loopback_warning(host: str) -> AppWarning:
     )
 
 
-def _is_asked_for(app_routes: AppRoutes, route: IngressRoute) -> bool:
+def _is_requested_by_labels(app_routes: AppRoutes, route: IngressRoute) -> bool:
     """Return whether the app's labels explicitly ask for this port to be served.
 
     A label such as `HAPROXY_1_VHOST` asks for the port with that index. An app may also have `HAPROXY_GROUP` and no
@@ -409,7 +409,7 @@ def _apply_finding(url: AppUrl, finding: _Finding) -> AppUrl:
     )
 
 
-def _extract_facts(report: IngressReport) -> IngressFacts:
+def _extract_settings(report: IngressReport) -> IngressFacts:
     """Return the settings of the ingress, as one host's report shows them."""
     return IngressFacts(
         public_groups=frozenset(report.groups),

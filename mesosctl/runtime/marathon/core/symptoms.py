@@ -115,7 +115,7 @@ class Symptoms:
         The symptom describes the instance that has gone longest without being healthy. It also says how long the app
         may take to start.
         """
-        has_health_checks = app.checked
+        has_health_checks = app.has_health_checks
         not_healthy = [instance for instance in running if has_health_checks and not self._health.healthy(instance)]
         if not not_healthy:
             return
@@ -230,7 +230,7 @@ class Symptoms:
             kind=SymptomKind.NOT_SERVED,
             reason=reason,
             seconds=lasted,
-            start_seconds=0.0 if app.checked else LISTEN_SECONDS,
+            start_seconds=0.0 if app.has_health_checks else LISTEN_SECONDS,
             task_id=oldest.task_id,
             host=oldest.agent.host,
             agent_id=oldest.agent.id,
@@ -288,11 +288,11 @@ def _suggest_placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
 def _suggest_health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
     if any(isinstance(check, AppHealthCheck) and check.protocol != "COMMAND" for check in checks):
         advice = f"the app must answer on all addresses, at the port of its definition; {_SLOW_START_ADVICE}"
-        return f"{advice}; {_PUBLIC_NAME_ADVICE}" if any(map(_sends_address, checks)) else advice
+        return f"{advice}; {_PUBLIC_NAME_ADVICE}" if any(map(_sends_address_as_host, checks)) else advice
     return _SLOW_START_ADVICE
 
 
-def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:
+def _sends_address_as_host(check: AppHealthCheck | PodHealthCheck) -> bool:
     """Return whether this is an HTTP check without a `host`. Such a check sends the task's address as its Host
     header.
     """

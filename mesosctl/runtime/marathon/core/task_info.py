@@ -96,7 +96,7 @@ def make_task_info(
     """
     plain_variables = make_task_variables(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = make_environment({**plain_variables, **app.env}, secrets)
-    account = options.task_users.default(app.id)
+    account = options.task_users.choose_account(app.id)
     command = _make_command(app, variables, _choose_user(app, account))
     container = _make_container_info(app, match.ports, secrets, _make_confinement_parameters(app, account))
     if container and container_hostname:

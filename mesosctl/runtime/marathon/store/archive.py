@@ -110,7 +110,7 @@ class Archive:
         self._deployments: dict[str, StoredDeployment] = {}
         self._versions: dict[str, list[str]] = {}
         """The stored versions of each app and pod, oldest first. The key has no version, as in `app:<id>`."""
-        self._uses: Counter[str] = Counter()
+        self._reference_counts: Counter[str] = Counter()
         """How many of the stored changes and instances refer to each definition."""
 
         self.framework_id: str | None = None
@@ -135,8 +135,8 @@ class Archive:
         for versions in self._versions.values():
             versions.sort()
         for change in self._changes.values():
-            self._uses.update(_list_definition_keys(change))
-        self._uses.update(_instance_definition_key(instance) for instance in self._instances.values())
+            self._reference_counts.update(_list_definition_keys(change))
+        self._reference_counts.update(_instance_definition_key(instance) for instance in self._instances.values())
 
     # Writing.
 
@@ -331,12 +331,12 @@ class Archive:
 
         values[f"{records.CHANGE}{new.version}"] = encode_value(change)
         self._changes[new.version] = change
-        self._uses.update(_list_definition_keys(change))
+        self._reference_counts.update(_list_definition_keys(change))
 
-        self._forget_changes(values)
-        self._forget_definitions([*_list_item_keys(change)], values)
+        self._prune_tree_changes(values)
+        self._prune_definitions([*_list_item_keys(change)], values)
 
-    def _forget_changes(self, values: Values) -> None:
+    def _prune_tree_changes(self, values: Values) -> None:
         """Remove the tree changes that are older than the last `max_versions`.
 
         The original tree and the target tree of each running deployment must stay readable. Rebuilding such a tree
@@ -375,18 +375,18 @@ class Archive:
 
         self._changes[following] = merged
         values[f"{records.CHANGE}{following}"] = value
-        self._uses.update(_list_definition_keys(merged))
-        self._uses.subtract(_list_definition_keys(later))
+        self._reference_counts.update(_list_definition_keys(merged))
+        self._reference_counts.subtract(_list_definition_keys(later))
         self._forget_change(version, values)
 
     def _forget_change(self, version: str, values: Values) -> None:
         """Delete a tree change, and any old definitions that only this change referred to."""
         change = self._changes.pop(version)
         values[f"{records.CHANGE}{version}"] = None
-        self._uses.subtract(_list_definition_keys(change))
-        self._forget_definitions(_list_item_keys(change), values)
+        self._reference_counts.subtract(_list_definition_keys(change))
+        self._prune_definitions(_list_item_keys(change), values)
 
-    def _forget_definitions(self, items: Iterable[str], values: Values) -> None:
+    def _prune_definitions(self, items: Iterable[str], values: Values) -> None:
         """Delete the old definitions of these apps and pods, unless something still refers to them.
 
         `items` are keys without a version. A definition is old if it is not among the item's last `max_versions`. If an
@@ -398,9 +398,9 @@ class Archive:
             too_old = versions[: max(0, len(versions) - keep_count)]
             for version in too_old:
                 key = f"{item}@{version}"
-                if self._uses[key] <= 0 and version != self._get_current_version(item):
+                if self._reference_counts[key] <= 0 and version != self._get_current_version(item):
                     versions.remove(version)
-                    del self._definitions[key], self._uses[key]
+                    del self._definitions[key], self._reference_counts[key]
                     values[key] = None
             if not versions:
                 self._versions.pop(item, None)
@@ -429,13 +429,13 @@ class Archive:
         before = self._instances.get(instance.id)
         key = _instance_definition_key(stored)
         if before is None or _instance_definition_key(before) != key:
-            self._uses[key] += 1
+            self._reference_counts[key] += 1
             if key not in self._definitions:
                 self._definitions[key] = encode_value(instance.app)
                 values[key] = self._definitions[key]
                 self._versions.setdefault(_item_key(stored), []).append(instance.app.version)
             if before is not None:
-                self._uses[_instance_definition_key(before)] -= 1
+                self._reference_counts[_instance_definition_key(before)] -= 1
 
         # An executor can make a status so long that the instance would not fit into the storage.
         value = encode_value(stored)
@@ -449,8 +449,8 @@ class Archive:
         stored = self._instances.pop(id, None)
         if stored:
             values[f"{records.INSTANCE}{id}"] = None
-            self._uses[_instance_definition_key(stored)] -= 1
-            self._forget_definitions([_item_key(stored)], values)
+            self._reference_counts[_instance_definition_key(stored)] -= 1
+            self._prune_definitions([_item_key(stored)], values)
 
     def _record_last_failure(self, app_id: str, failure: Failure | None, values: Values) -> None:
         if failure is not None:

@@ -60,7 +60,7 @@ class FrameworkAccount:
         """The roles in which the framework has asked not to get offers."""
         self.agents: set[str] = set()
         """The ids of the agents on which the framework holds resources."""
-        self._refusals: dict[str, dict[str, _AgentFilters]] = {}
+        self._filters: dict[str, dict[str, _AgentFilters]] = {}
         """The framework's filters, by role and agent id."""
         self.update(info, suppressed, constraints)
 
@@ -91,12 +91,12 @@ class FrameworkAccount:
 
         previously_suppressed = self.suppressed
         self.suppressed = set(suppressed) & self.roles
-        left_roles = self._refusals.keys() - self.roles
+        left_roles = self._filters.keys() - self.roles
         revived_roles = previously_suppressed - self.suppressed
         self.drop_role_filters(left_roles | revived_roles)
 
         # The capabilities may have changed, so that the framework can use more resources. Drop the cached results.
-        for agents in self._refusals.values():
+        for agents in self._filters.values():
             for agent_filters in agents.values():
                 agent_filters.seen = None
 
@@ -105,15 +105,15 @@ class FrameworkAccount:
         requested = frozenset(roles)
         return self.roles & requested if requested else self.roles
 
-    def can(self, capability: FrameworkInfo.Capability.Type) -> bool:
+    def has_capability(self, capability: FrameworkInfo.Capability.Type) -> bool:
         return capability in self._capabilities
 
-    def usable(self, kind: ResourceKind) -> bool:
+    def can_use(self, kind: ResourceKind) -> bool:
         """Check whether the framework's capabilities allow this kind of resource in its offers."""
         return (
-            (not kind.revocable or self.can(_Capability.REVOCABLE_RESOURCES))
-            and (len(kind.reservations) < 2 or self.can(_Capability.RESERVATION_REFINEMENT))
-            and (kind.shared is None or self.can(_Capability.SHARED_RESOURCES))
+            (not kind.revocable or self.has_capability(_Capability.REVOCABLE_RESOURCES))
+            and (len(kind.reservations) < 2 or self.has_capability(_Capability.RESERVATION_REFINEMENT))
+            and (kind.shared is None or self.has_capability(_Capability.SHARED_RESOURCES))
         )
 
     def excludes(self, role: str, agent: AgentAccount) -> bool:
@@ -131,18 +131,18 @@ class FrameworkAccount:
         self._excluded[key] = agent.info, is_excluded
         return is_excluded
 
-    def minimum(self, role: str, default: list[Quantities]) -> list[Quantities]:
+    def get_minimum_sizes(self, role: str, default: list[Quantities]) -> list[Quantities]:
         """Return the minimum sizes of an offer in a role. An offer must reach at least one of them."""
         return self._minimum.get(role, default)
 
     # Filters.
 
     def add_filter(self, role: str, agent_id: str, new_filter: Filter) -> None:
-        self._refusals.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(new_filter)
+        self._filters.setdefault(role, {}).setdefault(agent_id, _AgentFilters()).filters.append(new_filter)
 
     def count_filters(self, now: float) -> Iterator[tuple[str, int]]:
         """Yield each role that has filters, with the number of its unexpired filters."""
-        for role, agents in self._refusals.items():
+        for role, agents in self._filters.items():
             yield (
                 role,
                 sum(
@@ -154,7 +154,7 @@ class FrameworkAccount:
 
     def refuses(self, role: str, agent_id: str, resources: Resources, now: float) -> bool:
         """Check whether a filter covers these resources. This also drops the agent's expired filters."""
-        agents = self._refusals.get(role)
+        agents = self._filters.get(role)
         if not agents or agent_id not in agents:
             return False
         agent_filters = agents[agent_id]
@@ -168,26 +168,26 @@ class FrameworkAccount:
 
         Later allocation cycles then skip the agent cheaply, until its free resources change or a filter expires.
         """
-        agent_filters = self._refusals[role][agent.id]
+        agent_filters = self._filters[role][agent.id]
         agent_filters.seen = agent.free
         agent_filters.seen_until = min(declined.until for declined in agent_filters.filters)
 
     def has_cached_refusal(self, role: str, agent: AgentAccount, now: float) -> bool:
         """Check whether the result that `cache_refusal` stored for an agent is still valid."""
-        agents = self._refusals.get(role)
+        agents = self._filters.get(role)
         agent_filters = agents.get(agent.id) if agents else None
         return agent_filters is not None and agent_filters.seen is agent.free and agent_filters.seen_until > now
 
     def drop_role_filters(self, roles: Iterable[str]) -> None:
         """Drop the filters of these roles."""
         for role in roles:
-            self._refusals.pop(role, None)
+            self._filters.pop(role, None)
 
     def drop_agent_filters(self, agent_id: str) -> None:
         """Drop the filters for an agent. Also forget whether the offer constraints exclude the agent."""
         for role in self._constraints:
             self._excluded.pop((role, agent_id), None)
-        for agents in self._refusals.values():
+        for agents in self._filters.values():
             agents.pop(agent_id, None)
 
 

@@ -103,14 +103,14 @@ class Cycle:
         framework = self.frameworks[framework_id]
         if framework.has_cached_refusal(role, agent, self.now):
             return None
-        if agent.gpus and self.options.filter_gpu_resources and not framework.can(_GPU):
+        if agent.gpus and self.options.filter_gpu_resources and not framework.has_capability(_GPU):
             return None
-        if agent.is_in_other_region(self.options.domain) and not framework.can(_REGION):
+        if agent.is_in_other_region(self.options.domain) and not framework.has_capability(_REGION):
             return None
         if framework.excludes(role, agent):
             return None
 
-        available = agent.free.filter(lambda kind: kind.allocatable_to(role) and framework.usable(kind))
+        available = agent.free.filter(lambda kind: kind.allocatable_to(role) and framework.can_use(kind))
         if shared_given := self._shared_given.get(agent.id):
             available -= shared_given
         if not available:
@@ -142,7 +142,7 @@ class Cycle:
 
     def _give_if_acceptable(self, turn: Turn, agent: AgentAccount, resources: Resources) -> None:
         """Give resources to the framework, unless they are below its minimum offer size or a filter covers them."""
-        minimum = turn.framework.minimum(turn.role, self._minimum)
+        minimum = turn.framework.get_minimum_sizes(turn.role, self._minimum)
         if not resources or not _reaches_minimum(resources, minimum):
             return
         # `_make_turn` has checked the filters against all the available resources. A filter may still cover this

@@ -33,11 +33,11 @@ class ClusterTotals:
     def replace(self, old: Quantities, new: Quantities) -> None:
         """Update the total because an agent's resources have changed from `old` to `new`."""
         if old != new:
-            self.total.take(old)
+            self.total.subtract(old)
             self.total.add(new)
             self.version += 1
 
-    def share(self, held: Mapping[str, int]) -> float:
+    def compute_dominant_share(self, held: Mapping[str, int]) -> float:
         """Return the dominant share of the amounts in `held`, before weighting.
 
         For example, a tenth of the cluster's CPUs and half of its memory give 0.5.
@@ -85,7 +85,7 @@ class Claims:
 
     def release(self, name: str, amounts: Mapping[str, int]) -> None:
         claim = self._get_or_create(name)
-        claim.held.take(amounts)
+        claim.held.subtract(amounts)
         self._update_rank(claim)
         self._delete_if_unused(claim)
 
@@ -126,7 +126,7 @@ class Claims:
         return self._claims[name]
 
     def _update_rank(self, claim: _Claim) -> None:
-        claim.rank = (self._cluster.share(claim.held) / claim.weight, claim.grants, claim.name)
+        claim.rank = (self._cluster.compute_dominant_share(claim.held) / claim.weight, claim.grants, claim.name)
         self._order = None
 
     def _delete_if_unused(self, claim: _Claim) -> None:
@@ -162,7 +162,7 @@ class RoleTree:
     def set_weight(self, role: str, weight: float) -> None:
         self._weights[role] = weight
         parent_path, _, name = role.rpartition("/")
-        if (parent := self._find(parent_path)) and name in parent.below:
+        if (parent := self._find_node(parent_path)) and name in parent.below:
             parent.parts.set_weight(name, weight)
         self._order = None
 
@@ -192,20 +192,20 @@ class RoleTree:
         """
         if self._order is None or self._version != self._cluster.version:
             self._version = self._cluster.version
-            self._order = list(self._walk(self._root))
+            self._order = list(self._walk_active_roles(self._root))
         return self._order
 
     def frameworks(self, role: str) -> list[str]:
         """Return the ids of the frameworks that wait for offers in a role, in the order for serving them."""
         return self._get_or_create_node(role).frameworks.order()
 
-    def _walk(self, role: _Role) -> Iterator[str]:
+    def _walk_active_roles(self, role: _Role) -> Iterator[str]:
         """Yield the active roles at and below `role`, depth first and in the order of fairness."""
         for name in role.parts.order():
             if name == _ITSELF:
                 yield role.path
             else:
-                yield from self._walk(role.below[name])
+                yield from self._walk_active_roles(role.below[name])
 
     def _refresh_path(self, role: str) -> None:
         """Update whether a role and each of its ancestors is active, and delete the nodes that have become empty.
@@ -241,7 +241,7 @@ class RoleTree:
         node, _ = list(self._walk_to_role(role))[-1]
         return node
 
-    def _find(self, path: str) -> _Role | None:
+    def _find_node(self, path: str) -> _Role | None:
         """Return the node of a role without creating it, or None if there is none."""
         node: _Role | None = self._root
         for name in filter(None, path.split("/")):

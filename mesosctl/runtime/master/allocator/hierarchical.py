@@ -351,7 +351,9 @@ class Allocator:
         for role, weight in weights.items():
             self._roles.set_weight(role, weight)
 
-    def recover(self, expected_agents: int, quotas: Iterable[QuotaConfig], weights: Mapping[str, float]) -> None:
+    def restore_after_election(
+        self, expected_agents: int, quotas: Iterable[QuotaConfig], weights: Mapping[str, float]
+    ) -> None:
         """Load the quotas and weights that earlier masters stored. This is the first call after an election.
 
         If there are quotas, allocation is paused, because quota cannot be enforced while many agents' resources are

@@ -13,7 +13,7 @@ from mesosctl.runtime.resources.kinds import ResourceKind
 
 
 def is_open(kind: ResourceKind) -> bool:
-    return kind.scalar and not kind.reservations and not kind.revocable
+    return kind.is_scalar and not kind.reservations and not kind.revocable
 
 
 def sum_open_resources(resources: Resources) -> Quantities:
@@ -38,10 +38,10 @@ class QuotaTracker:
 
     def replace(self, old: Resources, new: Resources) -> None:
         """Update the counts because an agent's total resources have changed from `old` to `new`."""
-        self._open.take(sum_open_resources(old))
+        self._open.subtract(sum_open_resources(old))
         self._open.add(sum_open_resources(new))
         for role, resources in old.reservations().items():
-            self._reserved[top_level_role(role)].take(resources.quantities())
+            self._reserved[top_level_role(role)].subtract(resources.quantities())
         for role, resources in new.reservations().items():
             self._reserved.setdefault(top_level_role(role), Quantities()).add(resources.quantities())
 
@@ -51,7 +51,7 @@ class QuotaTracker:
 
     def give_back(self, role: str, amounts: Quantities) -> None:
         """Stop counting open resources that a role has returned."""
-        self._used[top_level_role(role)].take(amounts)
+        self._used[top_level_role(role)].subtract(amounts)
 
     def sum_consumed(self, role: str) -> Quantities:
         """Return the reserved and used resources that count against the quota of the top-level role of `role`."""
@@ -81,5 +81,5 @@ class QuotaTracker:
             return None
         spare = Quantities(self._open)
         for used in self._used.values():
-            spare.take(used)
+            spare.subtract(used)
         return spare.minus(required)

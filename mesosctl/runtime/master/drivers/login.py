@@ -62,7 +62,7 @@ class DriverLogins:
 
     def __init__(self, dialer: Dialer, logins: Logins, audit: AuditLog) -> None:
         self._dialer = dialer
-        self._logins = logins
+        self._accounts = logins
         """The master's accounts, with their passwords and rights."""
         self._audit = audit
         self._sessions: dict[str, _Session] = {}
@@ -76,7 +76,7 @@ class DriverLogins:
         """Check whether a message is part of a login."""
         return message.name.startswith(_AUTHENTICATION_PREFIX)
 
-    def principal(self, message: Incoming) -> str | None:
+    def find_principal(self, message: Incoming) -> str | None:
         """Return the principal that a message's sender has logged in as.
 
         Return None if the sender has not logged in, or if the principal has since lost the right to register a
@@ -86,11 +86,13 @@ class DriverLogins:
         address as the driver's login.
         """
         principal, login_peer = self._principals.get(message.sender, (None, ""))
-        return principal if principal and login_peer == message.peer and self.is_framework(principal) else None
+        return (
+            principal if principal and login_peer == message.peer and self.may_register_framework(principal) else None
+        )
 
-    def is_framework(self, principal: str) -> bool:
+    def may_register_framework(self, principal: str) -> bool:
         """Check whether a principal currently has the right to register a framework."""
-        account = self._logins.get(principal)
+        account = self._accounts.get(principal)
         return account is not None and may_use(account, SCHEDULER_ROUTE)
 
     async def receive(self, message: Incoming) -> None:
@@ -137,7 +139,7 @@ class DriverLogins:
         timeout = get_running_loop().call_later(LOGIN_SECONDS, self._end_login, session_id)
         self._sessions[session_id] = _Session(scheduler, message.peer, link, timeout)
 
-        if not self._logins.is_configured:
+        if not self._accounts.is_configured:
             log.warning(
                 "Refusing the login of the framework at %s: this master has no credentials. Set --credentials, or"
                 " remove the credential of the framework",
@@ -154,7 +156,7 @@ class DriverLogins:
         """
         name, _, digest = answer.rpartition(b" ")
         principal = name.decode(errors="replace")
-        passwords = self._logins.passwords.get(principal, ()) if self.is_framework(principal) else ()
+        passwords = self._accounts.passwords.get(principal, ()) if self.may_register_framework(principal) else ()
         valid_digests = [
             hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in passwords
         ]
@@ -164,7 +166,7 @@ class DriverLogins:
         )
         if not is_correct:
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
-            known_principal = principal if self._logins.get(principal) else None
+            known_principal = principal if self._accounts.get(principal) else None
             self._audit.record(
                 known_principal, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False
             )

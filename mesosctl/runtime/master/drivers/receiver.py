@@ -90,14 +90,14 @@ class Drivers:
         self._audit = audit or AuditLog("master")
         self._logins = DriverLogins(dialer, logins, self._audit)
         self._requires_login = requires_login
-        self._is_alone = is_alone
+        self._is_only_master = is_alone
         self._streams: dict[Pid, DriverStream] = {}
         self._error_reports: set[asyncio.Task[None]] = set()
 
     async def receive(self, message: Incoming) -> bool:
         """Handle a message from a driver, and return whether its sender is authenticated or does not need to be."""
         await self._handle(message)
-        return not self._requires_login or self._logins.principal(message) is not None
+        return not self._requires_login or self._logins.find_principal(message) is not None
 
     async def _handle(self, message: Incoming) -> None:
         """Decode a message and handle it as a login step, a registration, a deactivation or a call.
@@ -143,13 +143,13 @@ class Drivers:
         if current_stream and call.framework_id is None:
             # The driver is already registered. It repeats its request until an answer arrives, so only repeat the
             # answer.
-            current_stream.greet(again=False)
+            current_stream.send_registered(again=False)
             return
         if current_stream and current_stream.framework_id != call.framework_id:
             log.warning("Ignoring framework '%s' at %s: another framework is registered there", info.name, sender)
             return
 
-        principal = self._logins.principal(message)
+        principal = self._logins.find_principal(message)
         if self._requires_login and principal is None:
             self._audit.record(None, message.peer, "SUBSCRIBE", info.name, "refused")
             self._report_error(message, info, "Framework is not authenticated")
@@ -194,7 +194,7 @@ class Drivers:
         # The driver is subscribing again while its old link is still open. Rescind the old offers, and mute the old
         # stream.
         if existing and (current_stream := self._find_open_stream(sender)):
-            current_stream.replace(existing.offers)
+            current_stream.retire(existing.offers)
         is_reregistration = is_same_scheduler and not force
         stream = DriverStream(stream_id, link, self._master.state.options.info, again=is_reregistration)
         self._server.schedulers[stream_id] = stream
@@ -204,16 +204,16 @@ class Drivers:
         # The master's core closes the link if it refuses the subscription.
         self._audit.record(principal, message.peer, "SUBSCRIBE", info.name, "done" if link.is_open else "refused")
         if principal:
-            self._end_when_revoked(link, info.name, principal)
+            self._stop_driver_when_revoked(link, info.name, principal)
 
-    def _end_when_revoked(self, link: Link, framework_name: str, principal: str) -> None:
+    def _stop_driver_when_revoked(self, link: Link, framework_name: str, principal: str) -> None:
         """Stop the driver if its principal has lost the right to run frameworks, and otherwise check again later.
 
         The checks repeat every `WATCH_SECONDS` while the link is open.
         """
-        if link.is_open and self._logins.is_framework(principal):
+        if link.is_open and self._logins.may_register_framework(principal):
             asyncio.get_running_loop().call_later(
-                WATCH_SECONDS, self._end_when_revoked, link, framework_name, principal
+                WATCH_SECONDS, self._stop_driver_when_revoked, link, framework_name, principal
             )
         elif link.is_open:
             self._close_with_error(link, framework_name, f"The login '{principal}' was revoked")
@@ -239,7 +239,9 @@ class Drivers:
             try:
                 self._master.handle_call(framework, call)
                 if is_teardown:
-                    self._audit.record(self._logins.principal(message), message.peer, "TEARDOWN", framework.id, "done")
+                    self._audit.record(
+                        self._logins.find_principal(message), message.peer, "TEARDOWN", framework.id, "done"
+                    )
             except Refusal as refusal:
                 # An invalid UPDATE_FRAMEWORK stops the driver. Other refusals are only logged.
                 if call.type is not Call.Type.UPDATE_FRAMEWORK:
@@ -261,7 +263,7 @@ class Drivers:
         framework = state.frameworks.get(id_text)
 
         if framework and framework.recovered:
-            if not self._requires_login or self._logins.principal(message):
+            if not self._requires_login or self._logins.find_principal(message):
                 subscribe_call = Call(framework_id, Call.Type.SUBSCRIBE, subscribe=Call.Subscribe(framework.info))
                 await self._subscribe(message, subscribe_call, force=False)
             return False
@@ -274,7 +276,7 @@ class Drivers:
         is_unknown = framework is None and removed is None
         # `state.recovered` has the agents that have not reconnected since the restart. While there are any, the
         # framework is not lost for certain, because such an agent may still report it.
-        if is_unknown and self._is_alone and not state.recovered:
+        if is_unknown and self._is_only_master and not state.recovered:
             self._report_error(message, FrameworkInfo(user="", name=id_text), "Framework disconnected")
             return True
         return False
@@ -294,7 +296,7 @@ class Drivers:
         if framework is None:
             raise Refusal(400, "Framework cannot be found")
 
-        principal = self._logins.principal(message)
+        principal = self._logins.find_principal(message)
         if self._requires_login and (principal is None or principal != framework.info.principal):
             self._audit.record(principal, message.peer, message.name, framework.id, "refused")
             raise Refusal(401, "The sender has not logged in")

@@ -30,12 +30,12 @@ class DriverStream:
         self._master = master
         self._again = again
 
-    def greet(self, *, again: bool) -> None:
+    def send_registered(self, *, again: bool) -> None:
         """Tell the driver that it is registered."""
         assert self.framework_id
         self.link.send(make_registered_message(self.framework_id, self._master, again=again))
 
-    def replace(self, offer_ids: Iterable[str]) -> None:
+    def retire(self, offer_ids: Iterable[str]) -> None:
         """Rescind these offers, and ignore all later events. Called when a new stream for the same driver takes
         over.
         """
@@ -52,7 +52,7 @@ class DriverStream:
             return
         if event.subscribed:
             self.framework_id = event.subscribed.framework_id
-            self.greet(again=self._again)
+            self.send_registered(again=self._again)
         elif message := translate_event(event, self.framework_id or FrameworkID(""), self.link.own):
             self.link.send(message)
 

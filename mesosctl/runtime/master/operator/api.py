@@ -13,8 +13,8 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.operator_calls import (
     admit_call,
-    common_functions,
     find_call_problem,
+    make_common_handlers,
     not_implemented,
     respond_to_call,
 )
@@ -29,7 +29,7 @@ from mesosctl.runtime.protocol.master import Call
 from mesosctl.runtime.protocol.negotiation import request_media, response_media
 
 FUNCTIONS: Mapping[Call.Type, Function] = {
-    **common_functions(master),
+    **make_common_handlers(master),
     **reads.FUNCTIONS,
     **quota.FUNCTIONS,
     **reservations.FUNCTIONS,

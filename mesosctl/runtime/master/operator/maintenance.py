@@ -54,23 +54,23 @@ def replace_schedule(context: MasterContext, schedule: Schedule) -> Awaitable[in
 
 
 def start_maintenance(context: MasterContext, call: Call) -> Awaitable[int]:
-    return start_machines(context, (call.start_maintenance or Call.StartMaintenance()).machines)
+    return take_machines_down(context, (call.start_maintenance or Call.StartMaintenance()).machines)
 
 
-def start_machines(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
+def take_machines_down(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
     """Start the maintenance of machines: take them down and remove their agents."""
     context.permit.require("start_maintenances")
-    return context.commit(partial(context.master.maintenance.start, machines))
+    return context.commit(partial(context.master.maintenance.take_down, machines))
 
 
 def stop_maintenance(context: MasterContext, call: Call) -> Awaitable[int]:
-    return stop_machines(context, (call.stop_maintenance or Call.StopMaintenance()).machines)
+    return bring_machines_up(context, (call.stop_maintenance or Call.StopMaintenance()).machines)
 
 
-def stop_machines(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
+def bring_machines_up(context: MasterContext, machines: tuple[MachineID, ...]) -> Awaitable[int]:
     """End the maintenance of machines: let their agents register again, and remove the machines from the schedule."""
     context.permit.require("stop_maintenances")
-    return context.commit(partial(context.master.maintenance.stop, machines))
+    return context.commit(partial(context.master.maintenance.bring_up, machines))
 
 
 FUNCTIONS: Mapping[Call.Type, Function] = {

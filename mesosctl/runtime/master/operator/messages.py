@@ -34,7 +34,7 @@ def build_task_message(task: MasterTask) -> wire.Task:
         framework_id=FrameworkID(task.framework_id),
         executor_id=None if task.executor_id is None else ExecutorID(task.executor_id),
         state=task.state,
-        resources=task.resources.to_messages() if _is_simple(task.info.resources) else task.info.resources,
+        resources=task.resources.to_messages() if _has_simple_format(task.info.resources) else task.info.resources,
         statuses=task.statuses,
         told=task.told,  # The status that was last sent to the framework.
     )
@@ -43,7 +43,7 @@ def build_task_message(task: MasterTask) -> wire.Task:
 def build_executor_message(executor: MasterExecutor) -> Response.GetExecutors.Executor:
     """Return the message for an executor, with its secret values hidden."""
     info = redact_secrets(executor.info)
-    if _is_simple(info.resources):
+    if _has_simple_format(info.resources):
         info = msgspec.structs.replace(info, resources=executor.resources.to_messages())
     return Response.GetExecutors.Executor(executor_info=info, agent_id=AgentID(executor.agent_id))
 
@@ -119,7 +119,7 @@ def build_short_framework_message(framework: Framework) -> Response.GetFramework
     )
 
 
-def _is_simple(resources: Iterable[Resource]) -> bool:
+def _has_simple_format(resources: Iterable[Resource]) -> bool:
     """Check whether resources use the simple format for reservations, and so must be converted for operators."""
     return any(resource.role is not None for resource in resources)
 

@@ -75,7 +75,7 @@ def update_weights(context: MasterContext, call: Call) -> Awaitable[int]:
 
 def set_role_weights(context: MasterContext, infos: tuple[WeightInfo, ...]) -> Awaitable[int]:
     context.permit.require("update_weights", [info.role for info in infos])
-    return context.commit(partial(context.master.weights.update, infos))
+    return context.commit(partial(context.master.weights.prepare_update, infos))
 
 
 FUNCTIONS: Mapping[Call.Type, Function] = {

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from aiohttp import hdrs, web
 
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.long_messages import message_parts, prepare_codec
+from mesosctl.runtime.http.long_messages import encode_message_in_parts, prepare_codec
 from mesosctl.runtime.http.pieces import run_in_turn
 from mesosctl.runtime.http.redaction import redact_for_caller
 from mesosctl.runtime.http.stream import RecordStream
@@ -100,8 +100,9 @@ class Subscribers:
             return Event(type=_Type.SUBSCRIBED, subscribed=subscribed)
 
         await prepare_codec(Event, media)
-        # `run_in_turn` waits until no other large response is being worked on. `message_parts` encodes in pieces.
-        encode_first_event = partial(message_parts, await run_in_turn(begin), media)
+        # `run_in_turn` waits until no other large response is being worked on. `encode_message_in_parts` encodes in
+        # pieces.
+        encode_first_event = partial(encode_message_in_parts, await run_in_turn(begin), media)
         try:
             return await subscriber.stream.run(request, {hdrs.CONTENT_TYPE: media.value}, encode_first_event)
         finally:

@@ -162,7 +162,7 @@ def _validate_create(create: Offer.Operation.Create, framework: Framework | None
             if len(name.encode()) > _MAX_FILE_NAME_BYTES:
                 return f"'{name[:32]}...' names a directory, so it may have at most {_MAX_FILE_NAME_BYTES} bytes"
 
-        if volume.shared and framework and not framework.can(Capability.SHARED_RESOURCES):
+        if volume.shared and framework and not framework.has_capability(Capability.SHARED_RESOURCES):
             return (
                 f"Create volume operation for '{Resources.from_messages([volume])}' has been attempted by framework"
                 f" '{framework.id}' with no SHARED_RESOURCES capability"
@@ -255,7 +255,7 @@ def _validate_volumes(volumes: Iterable[Resource]) -> Problem:
 
 
 def _validate_dynamically_reserved(resource: Resources) -> Problem:
-    if all(kind.dynamic for kind, _ in resource.items()):
+    if all(kind.is_dynamically_reserved for kind, _ in resource.items()):
         return None
     return f"Resource {resource} is not dynamically reserved"
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from mesosctl.runtime.http.pieces import Listed, map_at_once
+from mesosctl.runtime.http.pieces import ListMaker, map_at_once
 from mesosctl.runtime.master.records import Capability, Framework, MasterOffer
 from mesosctl.runtime.master.views.tasks import make_executor_view, make_task_view
 from mesosctl.runtime.resources import Resources, summarize_resources
@@ -39,7 +39,7 @@ def make_framework_summary(framework: Framework) -> Json:
     return view
 
 
-def make_framework_view(framework: Framework, make_list: Listed = map_at_once) -> Json:
+def make_framework_view(framework: Framework, make_list: ListMaker = map_at_once) -> Json:
     """Return a framework's entry in `/state`: its summary, plus its settings, tasks, offers and executors.
 
     `make_list(function, items)` makes each long list, by applying the function to each item. The default builds the
@@ -59,7 +59,7 @@ def make_framework_view(framework: Framework, make_list: Listed = map_at_once) -
 
     if framework.reregistered:
         view["reregistered_time"] = framework.reregistered
-    if framework.can(Capability.MULTI_ROLE):
+    if framework.has_capability(Capability.MULTI_ROLE):
         view["roles"] = framework.roles
     else:
         view["role"] = framework.roles[0]

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from itertools import chain
 from typing import Any
 
-from mesosctl.runtime.http.pieces import Later, Listed, map_at_once, map_in_turns, run_in_turn
+from mesosctl.runtime.http.pieces import LazyList, ListMaker, map_at_once, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import Framework, MasterTask, RegisteredAgent
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.views.agents import make_agent_view, make_recovered_agent_view
@@ -37,7 +37,7 @@ _COUNTED_STATES = (
 
 
 def make_state_view(
-    state: State, version: Json, flags: Mapping[str, str] | None, make_list: Listed = map_at_once
+    state: State, version: Json, flags: Mapping[str, str] | None, make_list: ListMaker = map_at_once
 ) -> Json:
     """Return the response of `/state`: the master itself, its agents, and its frameworks with their tasks.
 
@@ -110,7 +110,7 @@ async def make_summary_view(state: State) -> Json:
     info = state.options.info
     return {
         "hostname": info.hostname,
-        "slaves": Later(summarize_agent, state.agents.values()),
+        "slaves": LazyList(summarize_agent, state.agents.values()),
         "frameworks": [summarize_framework(live_framework) for live_framework in frameworks],
     }
 

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any
 
 from mesosctl.runtime import views
-from mesosctl.runtime.http.pieces import Later, batches, map_in_turns, run_in_turn
+from mesosctl.runtime.http.pieces import LazyList, batches, map_in_turns, run_in_turn
 from mesosctl.runtime.master.records import MasterExecutor, MasterTask
 from mesosctl.runtime.resources import summarize_resources
 from mesosctl.runtime.secret_values import redact_secrets
@@ -53,7 +53,7 @@ async def select_tasks(
     framework_id: str | None = None,
     task_id: str | None = None,
     matches: Callable[[MasterTask], bool] | None = None,
-) -> Later[MasterTask]:
+) -> LazyList[MasterTask]:
     """Filter and sort the tasks, and return one page of them as a list that is converted to JSON lazily.
 
     Tasks are ordered by the time of their first status update, the newest first unless `ascending`. A `limit` of -1
@@ -84,7 +84,7 @@ async def select_tasks(
     # `merge` is lazy: it does its work while its result is read. `map_in_turns` is used only to read the result in
     # small steps, so its function changes nothing.
     first_tasks = await map_in_turns(lambda task: task, islice(ordered, needed_count))
-    return Later(make_task_view, first_tasks[offset:end])
+    return LazyList(make_task_view, first_tasks[offset:end])
 
 
 def _get_first_status_time(task: MasterTask) -> float:

@@ -34,7 +34,7 @@ class AppStatus(StrEnum):
     """
 
 
-TROUBLED = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)
+PROBLEM_STATUSES = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)
 """The statuses that mean a problem. A diagnosis with such a status also reports the cause."""
 
 

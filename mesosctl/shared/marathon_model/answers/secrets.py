@@ -41,7 +41,7 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     `used_by` lists a job by its path, such as `/shop/dump` for the job `shop.dump`.
     """
 
-    def describe_user(self, id: str) -> str:
+    def describe_consumer(self, id: str) -> str:
         """Return an entry of `used_by` as it is displayed: `job ID` for a job, and otherwise the entry itself."""
         return f"job {self.jobs[id]}" if id in self.jobs else id
 

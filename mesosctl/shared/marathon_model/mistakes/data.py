@@ -83,7 +83,7 @@ class DataBehindVips:
             return
 
         for vip in _list_vips(after):
-            owners = self._holders.get(vip, [])
+            owners = self._data_owners_by_vip.get(vip, [])
             if after.id in owners:
                 message = f"each new instance gets an empty volume, and the VIP {vip} sends it a share of the clients"
                 fix = "unless the instances replicate their data, give each its own app and VIP"
@@ -94,7 +94,7 @@ class DataBehindVips:
                 yield Notice(Code.SPLIT_DATA, "/", message, fix)
 
     @cached_property
-    def _holders(self) -> dict[str, list[str]]:
+    def _data_owners_by_vip(self) -> dict[str, list[str]]:
         """For each VIP, the ids of the apps and pods behind it that already have persistent volumes."""
         owners: dict[str, list[str]] = {}
         for spec in collect_run_specs(self._root).values():

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from mesosctl.shared.marathon_model.admission import StrayField, find_ignored_fields, find_unknown_fields
+from mesosctl.shared.marathon_model.admission import UnknownField, find_ignored_fields, find_unknown_fields
 from mesosctl.shared.marathon_model.answers.verdict import Code
 from mesosctl.shared.marathon_model.app import App
 from mesosctl.shared.marathon_model.field_table import Kind
@@ -50,7 +50,7 @@ def check_lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[N
         yield from _check_health_check_fields(raw, spec)
 
 
-def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
+def _make_unknown_field_notice(kind: Kind, field: UnknownField, spec: RunSpec | None) -> Notice:
     """Return the notice for an unknown field, with a suggestion of what was meant.
 
     A misspelt field is a probable mistake. A misplaced field, or a field of Docker Compose or Kubernetes, is usually a
@@ -78,11 +78,11 @@ def _make_unknown_field_notice(kind: Kind, field: StrayField, spec: RunSpec | No
         return Notice(
             Code.NO_EFFECT, field.pointer, _UNKNOWN_FIELD_MESSAGE, "remove it, or begin its name with _ as a comment"
         )
-    code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
+    code = Code.NO_EFFECT if _asks_for_default_behaviour(field, spec) else Code.UNKNOWN_FIELD
     return Notice(code, field.pointer, _UNKNOWN_FIELD_MESSAGE, equivalent.advice, equivalent.field)
 
 
-def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
+def _asks_for_default_behaviour(field: UnknownField, spec: RunSpec | None) -> bool:
     """Return whether an unknown field asks only for what Marathon does anyway, or has an empty or false value."""
     if field.name in _INSTANCE_COUNT_FIELDS:
         return spec is not None and field.value == spec.instances

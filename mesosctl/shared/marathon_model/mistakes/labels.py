@@ -121,7 +121,7 @@ def check_deployment_group(spec: RunSpec, root: Group) -> Iterator[Notice]:
                 yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
 
 
-def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
+def check_shadowed_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
     """Yield a notice for each route of another app whose requests this app would take over.
 
     If a request matches the paths of two routes, the route with the higher `BACKEND_WEIGHT` gets the request. So a high
@@ -137,7 +137,7 @@ def check_hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Ite
         for other in filter(ingress.serves, _find_routes_with_paths(root, route.hosts)):
             # Apps of one deployment group have the same `owner`. They are meant to share their URLs.
             is_unrelated = other.app != spec.id and other.owner != route.owner
-            if is_unrelated and (url := _find_hidden_url(route, other)):
+            if is_unrelated and (url := _find_shadowed_url(route, other)):
                 message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
                 yield Notice(
                     Code.NOT_SERVED, _format_label_field(label), message, f"remove it, or give {other.app} a higher one"
@@ -156,7 +156,7 @@ def _find_routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[Ingre
             yield from (route for route in compute_exposure(app).routes if route.paths)
 
 
-def _find_hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
+def _find_shadowed_url(route: IngressRoute, other: IngressRoute) -> str | None:
     """Return a URL of `other` whose requests would go to `route` instead, or None."""
     if route.weight <= other.weight:
         return None
@@ -210,7 +210,7 @@ def _explain_label_problem(app: App, problem: LabelProblem, *, has_ingress: bool
         suggestion = _guess_label(app, problem.label)
         fix = did_you_mean(suggestion, "docs/ingress.md lists the labels")
         yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, suggestion)
-    elif has_ingress and problem.ends_service:
+    elif has_ingress and problem.blocks_port:
         # The problem is serious enough that the ingress would not serve the port at all.
         suggestion = _guess_value(app, problem)
         message = f"{problem.reason}, so the port with the index {problem.port_index} would not be served"
@@ -351,7 +351,7 @@ def _check_service_port(app: App, route: IngressRoute, ingress: IngressFacts) ->
     # Every port of an app has a service port. It matters only if a label shows that the user wants the ingress to serve
     # it.
     is_requested = label in app.labels or bool(route.groups)
-    if route.port and not ingress.allows(route.port) and is_requested:
+    if route.port and not ingress.allows_service_port(route.port) and is_requested:
         ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
         message = f"asks for port {route.port} of the ingress, which is not in ingress.service_ports ({ranges})"
         fix = "choose a port in that range, or have it added to the inventory"
