@@ -522,7 +522,8 @@ def _compile_revert(resource: Resource, index: int) -> str:
 @_compile_revert.register(FileReverted)
 @_compile_apply.register
 def _(item: FileReverted, index: int) -> str:
-    return f"restore {index} {_quote_words(_require_safe_path(item.path), _escape_path(item.path), _format_notified(item))}"
+    arguments = _quote_words(_require_safe_path(item.path), _escape_path(item.path), _format_notified(item))
+    return f"restore {index} {arguments}"
 
 
 @_compile_revert.register
@@ -543,12 +544,16 @@ def _(item: Block, index: int) -> str:
 @_compile_apply.register
 def _(item: SettingLine, index: int) -> str:
     line = f"{item.key}={item.value}"
-    return f"setting {index} {_quote_words(_require_safe_path(item.path), item.key, line, _escape_regex(item.key), _format_notified(item))}"
+    arguments = _quote_words(
+        _require_safe_path(item.path), item.key, line, _escape_regex(item.key), _format_notified(item)
+    )
+    return f"setting {index} {arguments}"
 
 
 @_compile_revert.register
 def _(item: SettingLine, index: int) -> str:
-    return f"unsetting {index} {_quote_words(_require_safe_path(item.path), item.key, _escape_regex(item.key), _format_notified(item))}"
+    arguments = _quote_words(_require_safe_path(item.path), item.key, _escape_regex(item.key), _format_notified(item))
+    return f"unsetting {index} {arguments}"
 
 
 @_compile_apply.register
@@ -582,7 +587,8 @@ def _(item: Packages, index: int) -> str:
 @_compile_apply.register
 def _(item: PackageVersions, index: int) -> str:
     versions = " ".join(f"{name}={version}" for name, version in item.versions)
-    return f"{_format_exports(item)}package_versions {index} {_quote_words(item.manager, versions, _format_notified(item))}"
+    arguments = _quote_words(item.manager, versions, _format_notified(item))
+    return f"{_format_exports(item)}package_versions {index} {arguments}"
 
 
 @_compile_revert.register
@@ -603,7 +609,10 @@ def _format_exports(item: Packages | PackageVersions | Updates) -> str:
 
 @_compile_apply.register
 def _(item: Archive, index: int) -> str:
-    return f"archive {index} {_quote_words(item.sha256, _require_safe_path(item.path), _format_owner(item), _format_notified(item), item.warm_up)}"
+    arguments = _quote_words(
+        item.sha256, _require_safe_path(item.path), _format_owner(item), _format_notified(item), item.warm_up
+    )
+    return f"archive {index} {arguments}"
 
 
 @_compile_revert.register

@@ -99,8 +99,8 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> RevokedSecrets | None:
 
     Returns None if the cluster is not secured, or if the host has no certificate.
     """
-    # The vault holds the cluster's certificates and passwords. `vault.is_confined` is true for a host that has never
-    # been given any secrets except its own agent's.
+    # The vault holds the cluster's certificates and passwords. `vault.was_never_server` is true for a host that has
+    # never been given any secrets except its own agent's.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None
