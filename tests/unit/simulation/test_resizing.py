@@ -117,7 +117,7 @@ def deployed(raw: Json = SMALL, kind: str = "app", **settings: Any) -> Iterator[
             as_step(marathons._Effects, "kill"),
             as_step(marathons._Effects, "accept", trial.accepted),
             as_step(accept_offers, "convert_agent_resources"),
-            as_step(AgentProcess, "keep_volumes", trial.checkpointed),
+            as_step(AgentProcess, "finish_volume_changes", trial.checkpointed),
         ):
             trial.deploy(raw, kind)
             trial.steps = 0
