@@ -1,10 +1,12 @@
 """The messages of the master's operator API (`POST /api/v1`), which mirror the protobuf package `mesos.v1.master`.
 
 The number in each `Annotated[...]` is the protobuf field number (see `wire.py`). Each enum member is declared with two
-values: its name for JSON, and its number for protobuf.
+values: its name for JSON, and its number for protobuf. `CommonCall` and `CommonResponse` hold the messages that the
+agent's operator API also uses.
 
-Normally a field is left out of the JSON when it has its default. `written(...)` declares a default that is written
-anyway. So the lists of agents, frameworks, executors and tasks are always present, even if empty.
+Normally a field is left out of the JSON when it has its default value. A field that is declared with `written(default)`
+always appears. For example, `agents` is declared with `written(())`, so a cluster without agents reports `"agents":
+[]`.
 """
 
 from __future__ import annotations
@@ -30,7 +32,11 @@ from mesosctl.runtime.protocol.wire import WireEnum, WireMessage, written
 
 
 class Call(WireMessage):
-    """A request. `type` selects the operation, and the field of the same name, if there is one, has its arguments."""
+    """A request to the master. `type` selects the operation.
+
+    If the operation takes arguments, they are in the field that is named after the type, such as `drain_agent` for
+    DRAIN_AGENT.
+    """
 
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0
@@ -166,7 +172,10 @@ class Call(WireMessage):
 
 
 class Response(WireMessage):
-    """The response to a `Call`. The field that is named after `type` has the result."""
+    """The response to a `Call`.
+
+    The result is in the field that is named after the type, such as `get_agents` for GET_AGENTS.
+    """
 
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0

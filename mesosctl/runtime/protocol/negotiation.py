@@ -21,7 +21,8 @@ JSON, PROTOBUF, RECORDIO = MediaType.JSON, MediaType.PROTOBUF, MediaType.RECORDI
 class AgentMedia:
     """The encodings of a request to the agent's operator API (`content`) and of its response (`accept`).
 
-    The `message_` fields are set only for RecordIO streams, and give the encoding of the messages in the stream.
+    If the request is a RecordIO stream, `message_content` is the encoding of the messages in that stream.
+    `message_accept` is the same for the response. Each is None if its body is not a stream.
     """
 
     content: MediaType
@@ -39,7 +40,9 @@ def request_media(content_type: str | None) -> MediaType:
 
 
 def response_media(accept: str | None) -> MediaType:
-    """Return the encoding for the response, preferring JSON. Raises Refusal (406) if the client accepts neither."""
+    """Return JSON if the `Accept` header allows it, and otherwise protobuf. Raises Refusal (406) if it allows
+    neither.
+    """
     for media_type in (JSON, PROTOBUF):
         if accepts(accept, media_type):
             return media_type
@@ -79,7 +82,8 @@ def agent_media(
 def accepts(header: str | None, media_type: MediaType) -> bool:
     """Return whether an Accept header allows a media type.
 
-    A missing header allows everything. If several media ranges match, the most specific one decides.
+    A missing header allows everything. The header lists media ranges, such as `application/json`, `application/*` or
+    `*/*`. If several ranges match, the most specific range decides. A range with the quality `q=0` forbids the type.
     """
     if header is None:
         return True

@@ -120,7 +120,10 @@ class InverseOffer(WireMessage):
 
 
 class Filters(WireMessage):
-    """How long the unused resources of an offer should not be offered again. Sent when accepting or declining it."""
+    """Tells the master how long to wait before it offers the unused resources of an offer to the framework again.
+
+    A framework sends this message when it accepts or declines the offer.
+    """
 
     refuse_seconds: Annotated[float, 1] = written(5.0)
 
@@ -151,7 +154,7 @@ class OperationStatus(WireMessage):
 
 
 class Operation(WireMessage):
-    """An operation as the master and the agent track it: the request, with its status updates."""
+    """The record that the master and the agent keep of an `Offer.Operation`: the request and its status updates."""
 
     info: Annotated[Offer.Operation, 3]
     latest_status: Annotated[OperationStatus, 4]

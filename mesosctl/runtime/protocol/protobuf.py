@@ -3,11 +3,13 @@
 Our messages are msgspec structs (see `wire.py`), and there are no `.proto` files. Instead, a proto2 descriptor is
 generated from the structs at run time, so each message is defined only once.
 
-Each top-level ("root") message gets one flat descriptor, which also has all the messages inside it. The types in the
-descriptor have made-up names such as `M3`. That is harmless, because type names never appear in the encoded bytes.
+Each class that is encoded or decoded gets its own file descriptor. The descriptor declares that class and, side by side
+with it, every message class that can occur inside it. These types have made-up names such as `M3`. That is harmless,
+because type names never appear in the encoded bytes.
 
-The imported function `fields` returns a `Field` for each field of a struct. Its `label` is required, optional, repeated
-or map. Its `kind` is message, enum, or a scalar type such as int32. For a message or an enum, its `type` is the class.
+The imported function `fields` returns a `Field` for each field of a struct. `Field.label` is required, optional,
+repeated or map. `Field.kind` is message, enum, or a scalar type such as int32. If the field holds a message or an enum,
+`Field.type` is the class of that message or enum.
 """
 
 from __future__ import annotations
@@ -85,7 +87,7 @@ def _fill_descriptor(
 ) -> None:
     """Add the fields of a message class to its protobuf descriptor `proto`.
 
-    `names` gives the generated type name of each message class that a field may refer to.
+    `type_names` has the made-up name of each message class that a field may refer to.
     """
     scope = f".mesosctl.{proto.name}"
     for field in fields(message):
@@ -181,8 +183,9 @@ def _make_reader(message: type[WireMessage]) -> Callable[[Any], WireMessage]:
 
 
 def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
-    """Return a function that converts a parsed field's value to our representation, or None if it needs no
-    conversion.
+    """Return a function that converts a parsed field's whole value, which may be a list or a map, for our struct.
+
+    Return None if the value needs no conversion.
     """
     convert_item = _make_item_converter(field)
     if field.label == "repeated":
@@ -197,7 +200,10 @@ def _make_field_converter(field: Field) -> Callable[[Any], Any] | None:
 
 
 def _make_item_converter(field: Field) -> Callable[[Any], Any] | None:
-    """Return a function that converts a single value of the field's type, or None if it needs no conversion."""
+    """Return a function that converts a single item, such as one element of a list, for our struct.
+
+    Return None if items of the field's type need no conversion.
+    """
     if field.kind == "enum":
         members: dict[int, WireEnum] = {member.number: member for member in field.type}
         return members.__getitem__

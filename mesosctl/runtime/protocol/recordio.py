@@ -62,7 +62,7 @@ class RecordDecoder:
             raise RecordError("The stream ended in the middle of a record")
 
     def _read_length(self, start: int) -> tuple[int, int | None]:
-        """Parse the length prefix at position `start` in the buffer, and return where the record begins and its length.
+        """Parse the length prefix at position `start` in the buffer. Return the record's position and its length.
 
         Return `(start, None)` if the prefix has not arrived completely yet.
         """

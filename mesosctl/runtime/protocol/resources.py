@@ -181,7 +181,11 @@ class Volume(WireMessage):
 
 
 class Resource(WireMessage):
-    """An amount of one resource of an agent, such as `cpus`, `mem` or `ports`, with its reservations and disk."""
+    """An amount of one resource of an agent, such as `cpus`, `mem` or `ports`.
+
+    Mesos has two formats for a reservation. The older format uses the fields `role` and `reservation`, and the newer
+    format uses the list `reservations`.
+    """
 
     class AllocationInfo(WireMessage):
         role: Annotated[str | None, 1] = None
@@ -228,9 +232,11 @@ class Resource(WireMessage):
         volume: Annotated[Volume | None, 2] = None
         source: Annotated[Resource.DiskInfo.Source | None, 3] = None
 
+    # This message has no fields. Its presence marks a resource that the cluster may take away from a running task.
     class RevocableInfo(WireMessage):
         pass
 
+    # This message has no fields. Its presence marks a resource that several tasks may use at the same time.
     class SharedInfo(WireMessage):
         pass
 
@@ -292,7 +298,7 @@ class WeightInfo(WireMessage):
 
 
 class Role(WireMessage):
-    """A role, with its weight, the frameworks that use it, and the resources allocated to it."""
+    """A role, with its weight, its frameworks and its allocated resources."""
 
     name: Annotated[str, 1]
     weight: Annotated[float, 2]

@@ -72,9 +72,10 @@ class AttributeConstraint(WireMessage):
 
 
 class OfferConstraints(WireMessage):
-    """Limits the agents whose resources are offered to a framework, for each of its roles.
+    """Restricts which agents' resources the master offers to a framework.
 
-    An agent is offered if it meets all constraints of at least one group.
+    For each of its roles, the framework may list groups of constraints. The master offers an agent's resources to that
+    role only if the agent meets all constraints of at least one group.
     """
 
     class RoleConstraints(WireMessage):
@@ -153,7 +154,9 @@ class Event(WireMessage):
 
 
 class Response(WireMessage):
-    """The master's direct response to a call. Most calls have no such response, and are answered with events."""
+    """The body of the master's HTTP response to a call. Most calls get no body, and are answered with events
+    instead.
+    """
 
     class Type(WireEnum):
         UNKNOWN = "UNKNOWN", 0

@@ -169,8 +169,8 @@ class ExecutorInfo(WireMessage):
 class TaskInfo(WireMessage):
     """A framework's description of a task to launch.
 
-    `limits` has the most that the task may use of each resource. A limit above `UNLIMITED`, such as infinity, is
-    lowered to `UNLIMITED`.
+    `limits` is the maximum amount of each resource that the task may use. A limit above `UNLIMITED`, such as infinity,
+    is lowered to `UNLIMITED`.
     """
 
     name: Annotated[str, 1]
@@ -208,7 +208,7 @@ class TaskResourceLimitation(WireMessage):
 
 
 class TaskStatus(WireMessage):
-    """A status update of a task. If it has a `uuid`, it is resent until the framework acknowledges it."""
+    """A status update of a task. An update with a `uuid` is resent until the framework acknowledges it."""
 
     class Source(WireEnum):
         SOURCE_MASTER = "SOURCE_MASTER", 0

@@ -121,10 +121,11 @@ def _convert_map(field: Field, value: Any) -> dict[str, Any]:
 
 
 def _convert_values(field: Field, value: Any) -> Iterator[Any]:
-    """Convert a field's JSON value, and yield the results: nothing for null, and each element for an array.
+    """Convert a field's JSON value, and yield the results.
 
-    An unknown enum value yields nothing. Raise DecodeError if that enum field is required, or if the JSON type does not
-    fit the field.
+    A single value yields one result, an array yields one result for each element, and null yields nothing. An unknown
+    enum value also yields nothing, unless the field is required: then it raises DecodeError. A JSON type that does not
+    fit the field raises DecodeError too.
     """
     if value is None:
         return
@@ -203,7 +204,7 @@ def _convert_number(field: Field, value: Any) -> int | float:
 
 
 def _unquote(field: Field, value: Any, expected: str) -> Any:
-    """Return the JSON value inside a string. A value that is not a string is returned as it is.
+    """Parse the content of a string as JSON, so that `"12"` becomes 12. Return any other value unchanged.
 
     `expected` is "number" or "boolean". Raise DecodeError if the string contains anything else.
     """
