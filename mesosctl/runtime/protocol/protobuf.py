@@ -71,26 +71,26 @@ def prepare(message: type[WireMessage]) -> None:
 @cache
 def _build_protobuf_class(root: type[WireMessage]) -> Any:
     """Return the protobuf library's class for the message `root`. Generating it takes some milliseconds, once."""
-    messages = _list_reachable_messages(root)
-    names = {message: f"M{index}" for index, message in enumerate(messages)}
+    message_classes = _list_reachable_messages(root)
+    type_names = {message_class: f"M{index}" for index, message_class in enumerate(message_classes)}
     file = descriptor_pb2.FileDescriptorProto(name="mesosctl.proto", package="mesosctl", syntax="proto2")
-    for message in messages:
-        _fill_descriptor(file.message_type.add(name=names[message]), message, names)
+    for message_class in message_classes:
+        _fill_descriptor(file.message_type.add(name=type_names[message_class]), message_class, type_names)
 
     pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName(f"mesosctl.{names[root]}"))
+    return message_factory.GetMessageClass(pool.FindMessageTypeByName(f"mesosctl.{type_names[root]}"))
 
 
 def _fill_descriptor(
-    proto: descriptor_pb2.DescriptorProto, message: type[WireMessage], names: dict[type[WireMessage], str]
+    proto: descriptor_pb2.DescriptorProto, message_class: type[WireMessage], type_names: dict[type[WireMessage], str]
 ) -> None:
     """Add the fields of a message class to its protobuf descriptor `proto`.
 
     `type_names` has the made-up name of each message class that a field may refer to.
     """
     scope = f".mesosctl.{proto.name}"
-    for field in fields(message):
+    for field in fields(message_class):
         field_proto = proto.field.add(name=field.name, number=field.number, label=_LABELS[field.label])
         if field.label == "map":
             # A map is encoded as a repeated message with the fields `key` and `value`. From here on, `field_proto`
@@ -102,15 +102,15 @@ def _fill_descriptor(
             field_proto = value
 
         if field.kind == "message":
-            field_proto.type, field_proto.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{names[field.type]}"
+            field_proto.type, field_proto.type_name = _FieldProto.TYPE_MESSAGE, f".mesosctl.{type_names[field.type]}"
         elif field.kind == "enum":
             # In protobuf, all enums within one message share a namespace, so two of them could not both have a value
             # UNKNOWN. Each enum is therefore wrapped in a message of its own.
-            holder = proto.nested_type.add(name=f"Enum{field.number}")
-            enum = holder.enum_type.add(name="Values")
+            wrapper = proto.nested_type.add(name=f"Enum{field.number}")
+            enum = wrapper.enum_type.add(name="Values")
             for member in field.type:
                 enum.value.add(name=member.value, number=member.number)
-            field_proto.type, field_proto.type_name = _FieldProto.TYPE_ENUM, f"{scope}.{holder.name}.Values"
+            field_proto.type, field_proto.type_name = _FieldProto.TYPE_ENUM, f"{scope}.{wrapper.name}.Values"
         else:
             field_proto.type = _FieldProto.Type.Value(f"TYPE_{field.kind.upper()}")
 
@@ -119,8 +119,8 @@ def _list_reachable_messages(root: type[WireMessage]) -> list[type[WireMessage]]
     """Return `root` and all message classes that its fields refer to, directly or indirectly."""
     reached = [root]
     # The list grows during the loop.
-    for message in reached:
-        for field in fields(message):
+    for message_class in reached:
+        for field in fields(message_class):
             if field.kind == "message" and field.type not in reached:
                 reached.append(field.type)
     return reached
