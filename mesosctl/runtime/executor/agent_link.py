@@ -31,10 +31,10 @@ from mesosctl.runtime.tls_choice import TlsChoice
 
 _STDERR = 2
 _MAX_BACKOFF_SECONDS = 1.0
-"""The longest wait before reconnecting.
+"""The longest wait before the executor tries to reconnect to the agent.
 
-The agent sets its own limit in MESOS_SUBSCRIPTION_BACKOFF_MAX. The executor waits at most half of the agent's limit, so
-that it is sure to reconnect in time.
+The agent sets another limit in MESOS_SUBSCRIPTION_BACKOFF_MAX, and expects its executors to reconnect within that time.
+To be safe, the executor waits at most half of the agent's limit.
 """
 _LAST_CALLS_SECONDS = 5.0
 """How long a crashed executor keeps trying to report its failure.
@@ -106,8 +106,9 @@ class AgentLink:
             log(text)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Run `work` in the background. If it raises an exception, the event loop's exception handler gets the
-        exception.
+        """Run the coroutine `work` in the background.
+
+        An exception from `work` is passed to the event loop's exception handler, where `serve_or_fail` notices it.
         """
         task = asyncio.create_task(work)
         self._background_tasks.add(task)
@@ -163,9 +164,9 @@ class AgentLink:
     async def _receive_events(self, executor: ExecutorCore) -> None:
         """Subscribe, pass each event to the executor, and subscribe again whenever the connection is lost.
 
-        Finally call `executor.abandoned` if the agent rejects the executor or does not come back. If the framework uses
-        checkpointing, the agent has until the recovery timeout to come back. Without checkpointing, the first lost
-        connection is final.
+        If the agent rejects the executor or does not come back, call `executor.abandoned` and return. The tasks of a
+        framework with checkpointing survive a restart of the agent, so their executor keeps trying until the recovery
+        timeout. Without checkpointing, the executor gives up as soon as it loses the connection.
         """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + self._recovery_seconds
@@ -187,7 +188,8 @@ class AgentLink:
             if was_subscribed:
                 deadline = loop.time() + self._recovery_seconds
             else:
-                self.endpoint.tls.record_failure()  # the agent may have been restarted with TLS, or without it
+                # The agent may have been restarted with TLS switched on or off. Have the next attempt check that.
+                self.endpoint.tls.record_failure()
             if not self._uses_checkpointing or loop.time() > deadline:
                 break
             await asyncio.sleep(random.uniform(0, self._backoff_seconds))
@@ -275,7 +277,9 @@ class AgentConnection:
     async def _exchange(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, body: bytes, expected: int
     ) -> dict[str, str]:
-        """Send a request and return the response's headers. The body is consumed too, unless it is a stream.
+        """Send a request and return the response's headers.
+
+        The response's body is read too, if it has a Content-Length. An event stream is left for the caller to read.
 
         Raises ConnectionError for status 503, and CallRefusedError for any other status than `expected`.
         """
@@ -303,7 +307,10 @@ async def read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
 
 
 async def read_chunks(reader: asyncio.StreamReader) -> AsyncGenerator[bytes, None]:
-    """Yield the chunks of a chunked body. Each has a line with its size in hexadecimal, the data, and CRLF."""
+    """Yield the data of each chunk of a chunked HTTP body.
+
+    A chunk consists of a line with its size in hexadecimal, the data, and CRLF.
+    """
     while size := int((await _read_line(reader)).partition(";")[0], 16):
         yield await reader.readexactly(size)
         await reader.readexactly(2)
@@ -366,6 +373,8 @@ def parse_agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
     """Parse the agent's address from the environment that the agent gives executors. Raises KeyError and ValueError."""
     host, _, port = environment["MESOS_AGENT_ENDPOINT"].rpartition(":")
     tls = load_client_tls(environment)
+    # The first connection is made without testing whether the agent speaks TLS (`probes_first`). After a failure,
+    # `read_again` loads the agent's current TLS settings.
     choice = TlsChoice(
         tls,
         probes_first=False,

@@ -66,7 +66,9 @@ class CommandProgram(AgentLink):
         return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
 
     def adopt_orphans(self) -> None:
-        """Make the executor a subreaper, so that orphaned processes of the task become children of the executor."""
+        """Make this process a subreaper (see prctl(2)), so that it becomes the parent of the task's orphaned
+        processes.
+        """
         self._process.adopt_orphans()
 
     async def run(self) -> None:

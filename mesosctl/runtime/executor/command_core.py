@@ -113,9 +113,9 @@ class CommandExecutor:
     def on_failed(self, problem: str, *, may_have_started: bool = False) -> None:
         """Fail the task because its command could not be started.
 
-        Pass `may_have_started` if it is uncertain whether the command ran. The status update then gets the reason
-        REASON_EXECUTOR_TERMINATED. The usual reason would tell Marathon that the task never ran, and so cannot have
-        touched its volume.
+        The status update normally has the reason REASON_COMMAND_EXECUTOR_FAILED. Marathon concludes from that reason
+        that the task never ran, and so has not changed its persistent volume. Pass `may_have_started` if the command
+        may have run after all. The update then has the reason REASON_EXECUTOR_TERMINATED instead.
         """
         assert self._task is not None
         if may_have_started:
@@ -125,12 +125,12 @@ class CommandExecutor:
         self._stop_if_abandoned()
 
     def on_stop_signal_pending(self) -> None:
-        """Suspend the task's grace period, because the stop signal has not reached the command yet."""
+        """Suspend the countdown to SIGKILL (the grace period), because SIGTERM has not reached the command yet."""
         assert self._task is not None
         self._task.on_stop_signal_pending()
 
     def on_stop_signal_delivered(self) -> None:
-        """Start the task's grace period, now that the stop signal has reached the command."""
+        """Start the task's grace period, now that SIGTERM has reached the command."""
         assert self._task is not None
         self._task.on_stop_signal_delivered()
 
@@ -154,7 +154,10 @@ class CommandExecutor:
             self.on_failed(str(error))
 
     def _shut_down(self) -> None:
-        """Kill the task within the executor's shutdown grace period, or exit if nothing is left to do."""
+        """Kill the task before the executor's shutdown grace period ends.
+
+        If no task is alive, exit at once, unless a status update still waits for an acknowledgement that can arrive.
+        """
         if self._task and self._task.is_alive:
             # The agent kills this executor when the shutdown grace period ends. Leave a margin to kill the task before
             # that.

@@ -72,8 +72,9 @@ class AgentApi:
     async def _open_response(
         self, call: Call, accept: str
     ) -> AsyncIterator[tuple[asyncio.StreamReader, dict[str, str]]]:
-        """Send a call on a new connection. Yield a pair: a reader for the response's body, and the response's
-        headers.
+        """Send a call on a new connection, and yield a reader for the response's body and the response's headers.
+
+        `accept` has the request's Accept header lines, each ending in CRLF.
         """
         reader, writer = await self._agent.open()
         try:
@@ -139,7 +140,8 @@ class DefaultProgram(AgentLink):
             self._executor.on_launch_failed(container_id, str(error))
             return
 
-        # This link only helps people to find a task's sandbox, so a failure is ignored.
+        # Create the symlink tasks/TASK_ID to the task's sandbox. The symlink only helps people to find that sandbox, so
+        # a failure is ignored.
         with suppress(OSError), directory_in_sandbox(str(self._sandbox), TASKS, create=True) as tasks:
             (tasks / task.task_id.value).symlink_to(self._sandbox / CONTAINERS / container_id.value)
         self._executor.on_launched(container_id)
@@ -175,8 +177,8 @@ class DefaultProgram(AgentLink):
     ) -> int | NotTried:
         """Run a check's command inside the container `parent`, and return its exit code.
 
-        Return `NotTried.NO_AGENT` if the agent is unreachable. Raises ValueError if the agent refuses the command or
-        does not know its exit status.
+        The event `running` is set while the command runs. Return `NotTried.NO_AGENT` if the agent is unreachable.
+        Raises ValueError if the agent refuses the command or does not know the command's exit status.
         """
         container_id = ContainerID(str(uuid.uuid4()), parent)
         launch = Call.LaunchNestedContainerSession(container_id, command)
@@ -203,8 +205,9 @@ class DefaultProgram(AgentLink):
     async def _signal(self, container_id: ContainerID, number: int) -> None:
         """Have the agent send a signal to a container, and retry while the agent is unreachable.
 
-        The grace period of a kill must not run out while SIGTERM is delayed, so the executor is told when SIGTERM is
-        delivered.
+        A task that is being killed gets a grace period between SIGTERM and SIGKILL. That period must not run out while
+        SIGTERM is still undelivered. So this method tells the `DefaultExecutor` when the delivery begins and when it
+        ends.
         """
         kill = Call.KillNestedContainer(container_id, number)
         call = Call(type=Call.Type.KILL_NESTED_CONTAINER, kill_nested_container=kill)
@@ -252,7 +255,7 @@ def build_task_command(task: TaskInfo) -> CommandInfo:
 
 
 def build_task_container(task: TaskInfo) -> ContainerInfo | None:
-    """Return a task's ContainerInfo, with a volume added for each of its persistent volumes."""
+    """Return a task's ContainerInfo, with an entry in `volumes` for each persistent volume in the task's resources."""
     volumes = tuple(
         _make_parent_volume(resource) for resource in task.resources if resource.disk and resource.disk.volume
     )

@@ -161,11 +161,13 @@ class DefaultExecutor:
         self._finish_group_launch(member.group)
 
     def on_stop_signal_pending(self, container_id: ContainerID) -> None:
-        """Suspend a task's grace period, because the stop signal has not reached its container yet."""
+        """Suspend a task's countdown to SIGKILL (its grace period), because SIGTERM has not reached the container
+        yet.
+        """
         self._members_by_container[container_id.value].life.on_stop_signal_pending()
 
     def on_stop_signal_delivered(self, container_id: ContainerID) -> None:
-        """Start a task's grace period, now that the stop signal has reached its container."""
+        """Start a task's grace period, now that SIGTERM has reached the task's container."""
         self._members_by_container[container_id.value].life.on_stop_signal_delivered()
 
     def on_exited(self, container_id: ContainerID, status: int) -> None:
@@ -213,8 +215,8 @@ class DefaultExecutor:
             if member.problem is not None:
                 member.life.on_start_failed(member.problem, Reason.REASON_CONTAINER_LAUNCH_FAILED)
                 continue
-            # The order matters. If `kill` comes first, `on_started` sends SIGTERM instead of reporting the task as
-            # running.
+            # If another launch has failed, this task must never be reported as running. So `kill` is called first. For
+            # a task that is already killed, `on_started` only sends SIGTERM.
             if failed:
                 member.life.kill(member.life.grace_seconds)
             member.life.on_started(ContainerStatus(container_id=member.container_id))
@@ -235,6 +237,7 @@ class DefaultExecutor:
             member.life.kill(grace_seconds(policy) if policy else member.life.grace_seconds)
 
     def _shut_down(self) -> None:
+        """Kill all tasks, and exit once they have ended and their updates are acknowledged."""
         self._shutting_down = True
         # The agent kills this executor when the shutdown grace period ends. Leave a margin to kill the tasks before
         # that.

@@ -1,11 +1,12 @@
 """mesos-docker-executor: runs one task in a Docker container.
 
-This is the command executor (see `command_core`), with a container in place of the task's process. The same program can
-also run a framework's own ("custom") executor in a container. It then only starts the container, waits for it, and
-exits with the container's exit status.
+This is the command executor (see `command_core`), with a container in place of the task's process.
+
+A framework may bring its own ("custom") executor, and ask for that executor to run in a container. In that case, this
+program only starts the container, waits for it, and exits with the container's exit status.
 
 The agent chooses settings for the container, such as its name, sandbox and limits, and passes them in an environment
-variable. They are decoded into a `ContainerSettings`, which is called `place` below.
+variable. `_read_container_settings` decodes that variable.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 Json = dict[str, Any]
 
 _DEFAULT_STOP_TIMEOUT_SECONDS = 10
+"""How long Docker waits by default between SIGTERM and SIGKILL when it stops a container."""
 
 
 class DockerProcess:
@@ -46,6 +48,7 @@ class DockerProcess:
     def __init__(
         self, place: ContainerSettings, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
     ) -> None:
+        """`place` has the agent's settings for the container. `spawn` runs a coroutine in the background."""
         self._place = place
         self._executor = executor
         self._spawn = spawn
@@ -73,13 +76,14 @@ class DockerProcess:
                 secret_names,
             )
         except EngineError as error:
-            # An error without an HTTP status means that the engine stopped answering, and did not refuse the call. So
-            # the engine may have started the container.
+            # An error with an HTTP status means that the Docker engine refused the call. An error without a status
+            # means that the engine stopped answering, and may have started the container first.
             self._executor.on_failed(str(error), may_have_started=not error.status)
         else:
             self._executor.on_exited(ended.status, ended.message, ended.reason)
 
     async def _stop(self) -> None:
+        """Send the container its stop signal. The grace period before SIGKILL starts when the signal is delivered."""
         self._executor.on_stop_signal_pending()
         try:
             await self.container.stop(self._executor.on_stop_signal_delivered)
@@ -105,8 +109,8 @@ def build_task_request(place: ContainerSettings, task: TaskInfo) -> Json:
         place, task.container, task.command or CommandInfo(shell=False), task.resources, limits
     )
 
-    # The engine may stop the container by itself, for example when the engine restarts without live-restore. Make the
-    # engine wait for the task's grace period in that case, if that is longer than Docker's default.
+    # The Docker engine may stop the container by itself, for example when the engine restarts without live-restore. If
+    # the task's grace period is longer than Docker's default, make the engine wait for the whole grace period.
     if (grace := grace_seconds(task.kill_policy)) > _DEFAULT_STOP_TIMEOUT_SECONDS:
         request.setdefault("StopTimeout", math.ceil(grace))
     return request
@@ -148,6 +152,8 @@ async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     place = _read_place(environment)
     info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR_VARIABLE].encode())
     command = info.command or CommandInfo(shell=False)
+    # The custom executor needs Mesos' variables to reach the agent. `mapped_sandbox` is the sandbox's path inside the
+    # container.
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
     variables["MESOS_DIRECTORY"] = place.mapped_sandbox
     assert info.container is not None

@@ -2,10 +2,12 @@
 
 Starting Python and importing the modules would take ten times longer than the rest of a short task. The fork server's
 standard input is a SOCK_SEQPACKET socket to the agent. The agent sends a `SpawnRequest` for each executor. The fork
-server answers with `Spawned`, and later with `Exited`.
+server answers with `Spawned`, and later with `Exited`. The fetcher, which downloads a task's files, is forked in the
+same way.
 
-The fork server is also a subreaper. So it inherits the processes that an executor leaves behind, and kills them. When
-the agent exits, the executors keep running, and the fork server stays until the last executor has exited.
+The fork server is also a subreaper (see prctl(2)). It therefore inherits the processes that an executor leaves behind,
+and kills them. When the agent exits, the executors keep running, and the fork server stays until the last executor has
+exited.
 """
 
 from __future__ import annotations
@@ -63,10 +65,11 @@ _KILL_PASSES = 20
 A single pass is not enough, because a process may fork while the others are being killed.
 """
 WARM_UP_AT_REQUEST = 4
-"""The number of the request before which the fork server warms up.
+"""The fork server warms up when it receives its fourth request.
 
-The warm-up runs the executor code a few times, so that Python optimizes it before further executors are forked. That
-pays off only with this many executors or more. Many agents, in tests and on small hosts, run fewer.
+The warm-up runs the executor code a few times, so that Python optimizes that code before further executors are forked.
+The warm-up is not worth its cost for fewer than four executors, and many agents in tests and on small hosts never run
+four.
 """
 _VARIABLES_READ_FROM_OS_ENVIRON = (PLAN_VARIABLE, EXECUTOR_KIND_VARIABLE, DOCKER_SETTINGS_VARIABLE)
 """If a request has one of these variables, the child needs its environment in `os.environ`.
@@ -82,10 +85,10 @@ class _Child(msgspec.Struct, frozen=True, gc=False):
     container_id: str
     directory: str
     is_foreign: bool
-    """Whether this is a framework's own executor, and not a built-in executor.
+    """Whether a framework has supplied this executor ("foreign"), as opposed to a built-in executor.
 
-    The orphans of such an executor become children of the fork server even while the executor still runs. The command
-    executor, by contrast, adopts its task's orphans itself.
+    The orphans of a foreign executor become children of the fork server even while that executor still runs. The
+    built-in command executor, by contrast, adopts its task's orphans itself.
     """
 
 
@@ -210,9 +213,9 @@ def _kill_leftovers(executor_pid: int, children: dict[int, _Child]) -> None:
 
 
 def _belongs_to(pid: int, executor_pid: int, directory: str) -> bool:
-    """Return whether a process belongs to an executor.
+    """Return whether the process `pid` belongs to the executor whose sandbox is `directory`.
 
-    It does if it is in the executor's session, or if its environment names `directory`, the executor's sandbox.
+    The process must be in the executor's session, or have that sandbox's path in its environment.
     """
     try:
         return os.getsid(pid) == executor_pid or read_sandbox_of(pid) == directory
@@ -229,10 +232,11 @@ def _send_to_agent(agent: socket.socket, message: Spawned | Exited) -> None:
 def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> NoReturn:
     """In the forked child: set up the process for a request, run the requested program, and exit.
 
-    The child gets its own session, changes into the sandbox, and redirects its output to files there.
-    `apply_preparation` then isolates the child, for example in control groups. If the request has a command, that is a
-    framework's own executor, and the child executes it. Otherwise the child runs the fetcher or a built-in executor in
-    this interpreter.
+    The child gets its own session, changes into the sandbox, and redirects its output to files in the sandbox.
+    `apply_preparation` then isolates the child, for example in control groups.
+
+    For a framework's own executor, the request has a command, which the child executes. Otherwise the child runs the
+    fetcher or a built-in executor in this interpreter.
     """
     status = 1
     try:
@@ -255,7 +259,7 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
             become_user(request.user)
             os.execve(*request.command, request.environment)
 
-        # Replace `os.environ` only if necessary, because doing so would make a command executor a tenth more expensive.
+        # Replace `os.environ` only if necessary. Replacing it would add about 10% to the cost of a command executor.
         if not request.environment.keys().isdisjoint(_VARIABLES_READ_FROM_OS_ENVIRON):
             os.environ.clear()
             os.environ.update(request.environment)

@@ -77,8 +77,8 @@ class TaskLife:
         self._is_running = False
         self._container_status: ContainerStatus | None = None
 
-        # When the grace period began; None until the task is killed. This is first the time of the kill request, and is
-        # moved to the time of delivery if SIGTERM is delivered later.
+        # When the grace period began, or None if the task has not been asked to stop. `kill` sets this to the current
+        # time. If SIGTERM reaches the command only later, the grace period starts again at that moment.
         self._grace_started_at: float | None = None
         self._kill_grace = 0.0
         """The grace period of the latest kill, in seconds."""
@@ -172,6 +172,8 @@ class TaskLife:
 
         message = self._fatal_health_failure or message or f"Command {describe_wait_status(status)}"
         labels = None
+        # Report a SIGKILL in the message, and also in a label, from which programs can read the length of the grace
+        # period.
         if self._exceeded_grace:
             message += f"; killed after its grace period of {self._exceeded_grace:g} s"
             labels = Labels((Label(KILLED_AFTER, f"{self._exceeded_grace:g}"),))
@@ -308,7 +310,8 @@ class TaskLife:
     ) -> None:
         """Report the new result of a check.
 
-        The update is a copy of the last status with `changed_fields` replaced, so the results of other checks are kept.
+        A task can have both a health check and a general check. The update is a copy of the last status with only
+        `changed_fields` replaced, so that it keeps the result of the other check.
         """
         self._last_status = replace(self._last_status, reason=reason, **changed_fields)
         self._report(self._last_status)
@@ -330,7 +333,7 @@ def describe_wait_status(status: int) -> str:
 
 
 SHUTDOWN_MARGIN_SECONDS = 1.0
-"""An executor kills its tasks this much earlier than the agent would kill the executor."""
+"""When the agent shuts an executor down, the executor sends its tasks SIGKILL this long before the agent's deadline."""
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -387,10 +390,10 @@ class Reports:
         return self._make_call(Call.Type.SUBSCRIBE, subscribe=subscribe)
 
     def on_subscribed(self) -> None:
-        """Resend the statuses that were reported while the SUBSCRIBE call was under way.
+        """Resend the statuses that were reported after the SUBSCRIBE call was built.
 
-        The SUBSCRIBE call did not contain these statuses. And if they arrived before the subscription was accepted, the
-        agent may have dropped them.
+        The SUBSCRIBE call did not contain these statuses. They were sent as separate calls, but the agent may have
+        dropped those calls because it had not accepted the subscription yet.
         """
         for status_uuid, update in self._unacknowledged.items():
             if status_uuid not in self._uuids_in_subscription:

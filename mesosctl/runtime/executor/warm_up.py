@@ -1,8 +1,8 @@
 """Warms up the fork server by running a few throwaway executors in it, against a fake agent.
 
-The fork server is the process from which the agent forks its executors. Python optimizes a function's bytecode in place
-after a few calls. Without the warm-up, each forked executor would do that by itself. It would then need its own copy of
-every memory page with optimized code, instead of sharing the fork server's pages.
+The agent's executors are forked from one process, the fork server. They share its memory pages until they write to
+those pages. Python optimizes a function by rewriting its bytecode after a few calls. Without the warm-up, each executor
+would rewrite the bytecode itself, and would need a private copy of every page with optimized code.
 """
 
 from __future__ import annotations
