@@ -238,8 +238,8 @@ def build_launch_call(container_id: ContainerID, task: TaskInfo) -> Call:
     """
     command, container = build_task_command(task), build_task_container(task)
     if container and container.linux_info and not container.linux_info.share_cgroups:
-        limited = Call.LaunchContainer(container_id, command, task.resources, container, task.limits)
-        return Call(type=Call.Type.LAUNCH_CONTAINER, launch_container=limited)
+        launch_with_limits = Call.LaunchContainer(container_id, command, task.resources, container, task.limits)
+        return Call(type=Call.Type.LAUNCH_CONTAINER, launch_container=launch_with_limits)
     launch = Call.LaunchNestedContainer(container_id, command, container)
     return Call(type=Call.Type.LAUNCH_NESTED_CONTAINER, launch_nested_container=launch)
 

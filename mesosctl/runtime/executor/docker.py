@@ -100,13 +100,13 @@ class DockerProcess:
             log(str(error))
 
 
-def build_task_request(place: ContainerSettings, task: TaskInfo) -> Json:
+def build_task_request(settings: ContainerSettings, task: TaskInfo) -> Json:
     """Return the body of the call that creates a task's container. Raises ValueError if the task is invalid."""
     if task.container is None:
         raise ValueError("The task has no container")
     limits = (limit_of(task.limits, "cpus"), limit_of(task.limits, "mem"))
     request = build_create_request(
-        place, task.container, task.command or CommandInfo(shell=False), task.resources, limits
+        settings, task.container, task.command or CommandInfo(shell=False), task.resources, limits
     )
 
     # The Docker engine may stop the container by itself, for example when the engine restarts without live-restore. If
@@ -149,16 +149,16 @@ class DockerProgram(CommandProgram):
 
 async def _run_custom_executor(environment: Mapping[str, str]) -> int:
     """Run a framework's executor in its container, and return its exit status."""
-    place = _read_place(environment)
+    settings = _read_place(environment)
     info = decode(ExecutorInfo, environment[CUSTOM_EXECUTOR_VARIABLE].encode())
     command = info.command or CommandInfo(shell=False)
     # The custom executor needs Mesos' variables to reach the agent. `mapped_sandbox` is the sandbox's path inside the
     # container.
     variables = {name: value for name, value in environment.items() if name.startswith(("MESOS_", "LIBPROCESS_"))}
-    variables["MESOS_DIRECTORY"] = place.mapped_sandbox
+    variables["MESOS_DIRECTORY"] = settings.mapped_sandbox
     assert info.container is not None
-    request = build_create_request(place, info.container, command, info.resources, environment=variables)
-    ended = await DockerContainer(Engine(place.socket), place).run(request, lambda report: None)
+    request = build_create_request(settings, info.container, command, info.resources, environment=variables)
+    ended = await DockerContainer(Engine(settings.socket), settings).run(request, lambda report: None)
     log(ended.message)
     return os.waitstatus_to_exitcode(ended.status)
 
