@@ -1,7 +1,8 @@
 """Tracks which refusals the operator has overridden with `--accept ID` during one operation.
 
-A refusal is a `Problem` that stops an operation, usually because data would be lost. Safety checks ask
-`Accepted.covers` whether they may let a problem pass.
+A refusal is a `Problem` that stops an operation, usually because data would be lost. To "accept" a refusal is to
+override it. When a safety check finds a problem, the check calls `Accepted.covers` to learn whether the operation may
+continue.
 """
 
 from __future__ import annotations
@@ -32,17 +33,17 @@ class Accepted:
     problems: list[Problem] = field(default_factory=list)
     """The refusals that `ids` have matched so far. All copies of this object share the list."""
     announced: Collection[Problem] = ()
-    """The accepted refusals that the plan showed to the operator.
+    """The accepted refusals that the operator has seen in the plan, before the operation began to change hosts.
 
-    The safety checks run again while the plan is applied. `--accept` then covers only the hosts and apps that the
-    operator has seen in the plan.
+    The safety checks run again while the plan is applied. If they then find the same kind of refusal on further hosts
+    or apps, `--accept` does not override that refusal.
     """
 
     def with_waived(self, *ids: str) -> Accepted:
         return replace(self, waived=(*self.waived, *ids))
 
     def as_announced(self) -> Accepted:
-        """Return a copy in which the refusals matched so far count as shown in the plan; see `announced`."""
+        """Return a copy whose `announced` holds the refusals that have been matched so far."""
         return replace(self, announced=tuple(self.problems))
 
     def covers(self, problem: Problem) -> bool:
@@ -62,9 +63,9 @@ class Accepted:
         return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
 
     def explain_ineffective_ids(self, refusals: Collection[Problem]) -> Iterator[str]:
-        """Yield a message for each useless id given to `--accept`.
+        """Yield a message for each id that was given to `--accept` but can have no effect.
 
-        An id is useless if it is unknown, or if it belongs to one of the `refusals` that cannot be overridden.
+        An id can have no effect if it is unknown, or if its refusal is among `refusals` and cannot be overridden.
         """
         if not self.ids:
             return
@@ -78,7 +79,10 @@ class Accepted:
                 yield f"--accept {id} has no effect: there is no such id"
 
     def _exceeds_announced(self, problem: Problem) -> bool:
-        """Return whether a problem concerns a host or an app that the plan did not show under the same id."""
+        """Return whether a problem affects more hosts or apps than the plan showed for the problem's id.
+
+        The result is False if the plan did not show this id at all.
+        """
         announced = [earlier for earlier in self.announced if earlier.id == problem.id]
         announced_names = {name for earlier in announced for name in (*earlier.hosts, *earlier.apps)}
         return bool(announced) and not announced_names.issuperset((*problem.hosts, *problem.apps))

@@ -29,8 +29,9 @@ from mesosctl.problems.ids import (
 _SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, apps, recovery, connections, runs)
 _BY_SUBJECT = [declaration for subject in _SUBJECTS for declaration in subject.IDS]
 DECLARATIONS: tuple[Declaration, ...] = tuple(row for kind in IdKind for row in _BY_SUBJECT if row.kind is kind)
-"""All declarations, in the order of the manual: by kind, and then by subject."""
-# Only a declaration with a single id may have aliases, so `ids[0]` is the id that they stand for.
+"""All declarations, in the order of the manual: by kind (preflight check, refusal and so on), and then by subject."""
+# An alias is a second spelling of an id, such as its former name. Only a declaration with a single id may have aliases,
+# so they all stand for `ids[0]`.
 _ID_BY_ALIAS = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
 
@@ -57,7 +58,8 @@ def accepts(id: str, problem: Problem) -> bool:
 def explain(id: str) -> list[Declaration]:
     """Return all declarations of an id, or raise UsageError if the id is unknown.
 
-    The id may be copied from a message, with brackets and an argument: `[package-removal:podman]`.
+    An id has several declarations if it is reported in several situations. The id may be copied from a message, with
+    brackets and an argument: `[package-removal:podman]`.
     """
     id = id.strip("[]").partition(":")[0].lower()
     if is_known(id):

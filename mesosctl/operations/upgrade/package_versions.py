@@ -1,8 +1,10 @@
-"""Finds the installed and the available versions of the OS packages that the cluster's services run from.
+"""Finds the installed and the available versions of the OS packages of Java, ZooKeeper and Mesos.
 
-These are the packages of Java, ZooKeeper and Mesos. `mesosctl bootstrap` never changes the version of an installed
-package. Only an upgrade or a rollback changes versions. On each host, a package is changed right before the restart of
-the first service that uses it.
+`mesosctl bootstrap` never changes the version of an installed package. Only an upgrade or a rollback changes versions.
+On each host, a package is changed right before the restart of the first service that uses the package.
+
+A `Run` holds the connections to the hosts, and the `Facts` that each host has reported about itself. A `Resource`
+describes a desired state on a host, such as an installed package.
 """
 
 from __future__ import annotations
@@ -42,6 +44,7 @@ class PackageVersion:
 
     @property
     def changes(self) -> bool:
+        """Whether a version other than the installed version has to be installed."""
         return self.wanted not in ("", self.installed)
 
     @property
@@ -62,6 +65,7 @@ class HostPackages:
 
     @property
     def changes(self) -> list[PackageVersion]:
+        """The packages whose version has to change."""
         return [package for package in self.versions if package.changes]
 
 
@@ -84,9 +88,10 @@ def split_package_version(word: str, manager: str) -> tuple[str, str]:
 def map_packages_to_services(
     cluster: Cluster, host: Host, facts: Facts, *, software: tasks.Stage = SOFTWARE
 ) -> dict[str, tuple[str, ...]]:
-    """Return the services that run from each of a host's packages.
+    """Return the names of the services that use each of a host's packages.
 
-    The keys are the packages as the inventory gives them, so a key may include a version.
+    `software` is the setup stage whose packages are examined. The keys of the result are the packages as the inventory
+    spells them, so a key may include a version.
     """
     resources = tasks.resources_of(software, cluster, host, facts)
     services: dict[str, tuple[str, ...]] = {}
@@ -112,6 +117,8 @@ def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, 
             continue
         for package, services in map_packages_to_services(run.cluster, host, facts).items():
             name, version = split_package_version(package, facts.package_manager)
+            # Every package but ZooKeeper's counts as a package of Mesos. `Role.ZOOKEEPER` equals the string
+            # "zookeeper".
             software = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
             by_host.setdefault(host.name, {})[name] = chosen.get(software) or version
     return by_host
@@ -125,6 +132,7 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
     cluster = run.cluster
 
     def build_program(host: Host) -> str:
+        """Return a shell script that exports the proxy settings, and then runs `package_versions.sh`."""
         words = " ".join(f"{name}={version}" for name, version in requested[host.name].items())
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in list_package_manager_variables(cluster))
         variables = {"manager": run.facts[host.name].package_manager, "wanted": words}
@@ -139,8 +147,8 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
 def parse_answer(answer: PrintedValues) -> HostPackages:
     """Parse the output of `package_versions.sh`.
 
-    Each `version` line has a package's name, its installed version, the wanted version or `-`, and all offered
-    versions.
+    Each `version` line has a package's name, its installed version, the wanted version, and all offered versions. The
+    wanted version is `-` if the package sources do not have it.
     """
     versions = []
     for name, text in answer.pairs("version"):
@@ -152,10 +160,10 @@ def parse_answer(answer: PrintedValues) -> HostPackages:
 
 
 def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
-    """Return the resource (a desired state) that changes a host's package versions in this stage, as a list.
+    """Return a list with one resource, which installs the package versions that are due in this stage.
 
-    The services are restarted in stages, and a package changes in the stage of the first service that runs from it. The
-    list is empty if no package changes in this stage.
+    The services are restarted in stages, such as "zookeeper" and "masters". A package is due in the stage of the first
+    service that uses the package. The list is empty if no package is due.
     """
     services_by_package = {}
     for package_spec, notified in map_packages_to_services(cluster, host, facts).items():
@@ -165,6 +173,8 @@ def list_changes_in_stage(stage: str, cluster: Cluster, host: Host, facts: Facts
         package for package in versions.get(host.name, HostPackages()).changes if package.name in services_by_package
     ]
 
+    # Find the earliest stage that restarts a service of each package. `COMPONENTS` lists the services in the order of
+    # their stages.
     first_stage = {
         package.name: next(
             component.stage for component in COMPONENTS if component.service in services_by_package[package.name]

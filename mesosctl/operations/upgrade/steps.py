@@ -1,13 +1,14 @@
 """Builds the steps of upgrades and rollbacks, checks whether they are possible, and picks the hosts that go first.
 
-A *step* is a stage, such as "masters", with a function that returns the resources (files, packages, services) that a
-host must have in that stage. An upgrade runs the steps of `bootstrap` for ZooKeeper, Mesos and Marathon. Before those
-steps, each host keeps a copy of the files that will change (`mesosctl.tasks.common.former_version`). The hosts that are
-upgraded first, as a test, are the *canaries*.
+A *step* consists of a stage, such as "masters", and a function. The function returns the resources (files, packages,
+services) that a host must have in that stage.
 
-A rollback puts those files back, and restarts the services that read them, in the same order as the upgrade.
-*Finalizing* an upgrade deletes the copies. OS packages change on a host right before the service that runs from them
-restarts (`mesosctl.operations.upgrade.package_versions`).
+An upgrade runs the steps of `mesosctl bootstrap` for ZooKeeper, Mesos and Marathon. Before those steps, each host keeps
+a copy of the files that will change. A few hosts, the *canaries*, are upgraded first as a test.
+
+A rollback restores the copies, and restarts the services in the same order as the upgrade. *Finalizing* an upgrade
+deletes the copies. In both an upgrade and a rollback, an OS package is changed right before the restart of the service
+that uses the package.
 """
 
 from __future__ import annotations
@@ -65,7 +66,7 @@ SERVICE_STAGES = tuple(
 MONITORING = tasks.get_stage("monitoring")
 
 MADE_BY_BOOTSTRAP = "bootstrap"
-"""The content of the file that marks an upgrade as complete, if `bootstrap` has made the upgrade."""
+"""The content of a host's file `former/complete` if `bootstrap` has upgraded the host; see `mark_complete`."""
 
 READY_TIMEOUT_SECONDS = 600
 """How long a service may take to become ready.
@@ -81,7 +82,7 @@ Running = Mapping[str, Collection[str]]
 def keep_step(versions: Versions) -> Step:
     """Return the step that keeps a copy of the files that an upgrade may change, for a rollback.
 
-    It also records the installed version of each OS package that changes according to `versions`.
+    The step also records the installed version of each OS package that will change according to `versions`.
     """
     stages = (SOFTWARE, tasks.get_stage("configure"), *SERVICE_STAGES)
 
@@ -97,8 +98,8 @@ def keep_step(versions: Versions) -> Step:
 def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return Prometheus' configuration files on a host.
 
-    A rollback restores these files too. The upgrade may put new credentials into them, which the previous version of
-    the services would not accept.
+    A rollback must restore these files too. The upgrade may write new credentials into the files, and the previous
+    version of the services would not accept those credentials.
     """
     resources = tasks.resources_of(MONITORING, cluster, host, facts) if host.has(Role.MONITORING) else []
     files = (item for item in resources if isinstance(item, File | FileReverted))
@@ -108,14 +109,14 @@ def _list_prometheus_files(cluster: Cluster, host: Host, facts: Facts) -> list[R
 def upgrade_steps(versions: Versions) -> list[Step]:
     """Return the steps of an upgrade: keep the present files, install, configure, and restart each service.
 
-    `versions` has the OS packages to change. Each package is installed in the step that restarts its service, and not
-    in the earlier step that installs the other software.
+    `versions` has the OS packages to change. Each package is installed in the step that restarts its service. The
+    earlier step installs only the other software.
     """
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
-        # A resource's `notify` lists the services that depend on it. A package with such services is left to their
-        # steps.
+        # `notify` lists the services that use a package. If the list is not empty, the package is installed later, in
+        # the step that restarts such a service.
         return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
     def configuration(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -145,6 +146,7 @@ def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
     """
 
     def back(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        """Return the commands that restore the host's files from the copies."""
         return former_version.make_restore_commands(
             [component.service for component in components.list_components(host)]
         )
@@ -168,7 +170,7 @@ def rollback_steps(meant_to_run: Running, versions: Versions) -> list[Step]:
 
 
 def finalize_steps() -> list[Step]:
-    """Return the steps that delete the files kept for a rollback, and the releases that only a rollback needed."""
+    """Return the steps that delete the files and the old releases of Mesos that were kept for a rollback."""
 
     def discard(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         resources: list[Resource] = [former_version.make_discard_command()]
@@ -182,7 +184,7 @@ def finalize_steps() -> list[Step]:
 def lock_out_step() -> Step:
     """Return the step that creates `FORMAT_FILE`, so that mesosctl 0.3 and earlier refuse to work on the host.
 
-    Those releases would otherwise downgrade the host silently.
+    Those releases would otherwise downgrade the host silently. The file contains a format number, 2.
     """
     mark = Command(
         name="mark against mesosctl 0.3 and earlier", check=f"[ -e {FORMAT_FILE} ]", apply=f"echo 2 >{FORMAT_FILE}"
@@ -225,16 +227,16 @@ def find_services_meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozens
 def choose_canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
     """Return the hosts to upgrade before all others: a small set that covers all roles.
 
-    Hosts are picked one by one, each time the host with the most roles that are not covered yet. Among equal hosts, a
-    host that an interrupted upgrade has already changed is preferred. After that, the host that leads the fewest
-    services is preferred.
+    Hosts are picked one by one. The next host is the host with the most roles that are not covered yet. In a tie, a
+    host is preferred if an interrupted upgrade has already changed it. If there is still a tie, the host with the
+    fewest leaders (of ZooKeeper, the masters or Marathon) is preferred.
     """
     chosen: list[Host] = []
     uncovered_roles = {role for host in hosts for role in host.roles}
 
     def rank(host: Host) -> tuple[int, bool, int]:
         status = statuses[host.name]
-        # A standing is what one of the host's services reports about itself.
+        # `standings` has the state that each of the host's services reports, such as leader or follower.
         leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
         return len(host.roles & uncovered_roles), bool(status.former_version), -leads
 
@@ -251,7 +253,7 @@ def find_broken_services(before: HostStatus, after: HostStatus) -> list[str]:
 
     def list_working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
-        # A service works if it is active, and also reports itself as working. That report is called its standing.
+        # A service works if its unit is active, and the service also reports a working state in `standings`.
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.state.works]
 
@@ -296,7 +298,7 @@ def list_irreversible_changes(cluster: Cluster, facts: Mapping[str, Facts]) -> l
 
 
 def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Raise RefusedError if the inventory changes more than the version."""
+    """Raise RefusedError if the inventory asks for a change that a rollback could not undo."""
     if reasons := list_irreversible_changes(cluster, facts):
         raise RefusedError(
             "an upgrade changes versions only, but the inventory differs from the cluster in more than that; nothing "
@@ -323,26 +325,34 @@ class Former:
     complete: Collection[str] = ()
     """The hosts whose upgrade is complete."""
     implicit: Collection[str] = ()
-    """The hosts in `complete` that were upgraded by `bootstrap`. Operators need not finalize such an upgrade."""
+    """The hosts in `complete` that were upgraded as a side effect of `bootstrap`, and not by `mesosctl upgrade`.
+
+    Operators need not finalize such an upgrade.
+    """
     without_trash: Collection[str] = ()
-    """The agents that will lose their "trash", where they now keep the data of destroyed volumes for a while."""
+    """The agents that would lose their trash in a rollback. The trash keeps destroyed volumes for a while."""
     lacks: Collection[str] = ()
     """The features that the previous version lacks, by their names in `shared/features.txt`."""
     changed_principals: Collection[str] = ()
-    """The principals whose credential at the masters was added, removed or changed since the upgrade."""
+    """The principals (login names at the masters) that were added, removed or given a new secret since the upgrade."""
 
     def blocks(self, hosts_to_upgrade: Collection[str]) -> bool:
         """Return whether an earlier upgrade must be finalized before these hosts can be upgraded again.
 
-        It must be finalized if it is complete on one of these hosts, or can no longer be rolled back. The reason is
-        that a host keeps only one previous version. A failed canary would return to the version from before the earlier
-        upgrade, while the other hosts run the version from after it.
+        The earlier upgrade must be finalized if it is complete on one of these hosts, or if it can no longer be rolled
+        back. The reason is that a host keeps only one previous version. For example, after an upgrade from A to B, the
+        hosts keep A. If an upgrade to C then failed on a canary, the canary would return to A, while the other hosts
+        run B.
         """
         return bool(self.obstacles) or any(name in hosts_to_upgrade for name in self.complete)
 
 
 def gather_former_version(run: Run) -> Former:
-    """Ask the hosts of a run what they have kept of their previous version, and combine their answers."""
+    """Ask the hosts of a run what they have kept of their previous version, and combine their answers.
+
+    Each host runs `rollback.sh`, which prints lines with a key and a value. `answer.all(KEY)` returns all values of a
+    key, and `answer.first(KEY)` returns the first value. "Bundled" refers to mesosctl's own implementation of Mesos.
+    """
     run.gather()
     program = render_script(
         "operations/upgrade/rollback.sh",
@@ -360,7 +370,8 @@ def gather_former_version(run: Run) -> Former:
     lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
     if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
         # The feature `beside_apache` makes the ingress and secrets work with Apache Mesos. Without that feature, they
-        # work only with mesosctl's own Mesos. This cluster runs another Mesos, so it loses both.
+        # work only with mesosctl's own Mesos. This cluster runs another Mesos, so a rollback would cost it the ingress
+        # and the secrets.
         lacks |= {"ingress", "secrets"}
 
     return Former(
@@ -394,8 +405,13 @@ def _list_obstacles(answer: PrintedValues) -> Iterator[str]:
 
 
 def mark_complete(run: ApplyingRun, *, implicit: bool) -> None:
-    """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
-    # `$S` is mesosctl's state directory on the host. A host is marked only if it has kept files, and has no mark yet.
+    """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade.
+
+    The mark is the file `former/complete`, which contains the name of the command that upgraded the host. `implicit`
+    means that this command was `bootstrap`, and not `upgrade`.
+    """
+    # `$S` is mesosctl's state directory on the host. A host is marked only if it has kept files for a rollback
+    # (`former/paths` lists them), and has no mark yet.
     mark = f'echo {MADE_BY_BOOTSTRAP if implicit else "upgrade"} >"$S/former/complete"'
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 

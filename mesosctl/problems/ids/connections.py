@@ -1,10 +1,11 @@
 """Declares the ids of failures to connect to a host over SSH and to become root there.
 
-The ids are the values of `TransportError.cause`. `mesosctl explain ID` and the manual show the texts below. In these
-texts, "the login" is the SSH login, and "the message" is the error that is printed with the id.
+A failed connection raises `TransportError`, whose attribute `cause` is one of these ids. `mesosctl explain ID` and the
+manual show the texts below. In these texts, "the login" is the SSH login, and "the message" is the error that is
+printed with the id.
 
-Several ids may share a declaration. Its text then lists a case for each id: "is not stored, or differs" explains
-`host-key-unknown` and `host-key-changed`.
+If a declaration has several ids, `meaning` describes one case for each id. For example, "is not stored, or differs"
+explains `host-key-unknown` and `host-key-changed`.
 """
 
 from mesosctl.problems.ids import IdKind, declare

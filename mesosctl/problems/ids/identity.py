@@ -1,18 +1,19 @@
 """Declares the ids of problems with a cluster's identity (its name and members), its secrets and its certificates.
 
 `mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
-"accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
-cluster. If several ids share a declaration, its text covers all their cases, in the same order.
+"accept it" is to override the refusal with `--accept ID`. A `CAUSE` is a fault that `mesosctl doctor` finds in a
+running cluster. If a declaration has several ids, `meaning` describes one case for each id, in the same order.
 
 Other words in the texts:
 
-- this machine, a control machine: where an operator runs mesosctl. `state import` copies a cluster's secrets to it.
+- this machine, a control machine: where an operator runs mesosctl.
+- secrets: the cluster's certificates and passwords. `mesosctl state import` copies them to a control machine.
 - inventory: the YAML file that declares the cluster. A host's "entry" is its name or address in that file.
 - server: a host that runs ZooKeeper, a master or Marathon.
 - secured: a cluster with TLS and passwords, which `mesosctl secure` sets up.
-- rotation: the replacement of a secured cluster's certificates and passwords.
+- rotation: the replacement of the secrets.
 - authority: the cluster's certificate authority.
-- block of a lost host: the blackhole routes that cut off a host after it was replaced while it was down.
+- lost host: a host that was replaced while it was down. The other hosts "block" its address with blackhole routes.
 - playbook, the roles: mesosctl's Ansible collection.
 """
 

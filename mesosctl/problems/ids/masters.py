@@ -1,13 +1,14 @@
 """Declares the ids of problems with the Mesos masters and Marathon.
 
 `mesosctl explain ID` and the manual show these texts. A `REFUSAL` stops an operation before it does harm, and to
-"accept it" is to override it with `--accept ID`. A `CAUSE` is something that `mesosctl doctor` finds in a running
-cluster.
+"accept it" is to override the refusal with `--accept ID`. A `CAUSE` is a fault that `mesosctl doctor` finds in a
+running cluster.
 
 Other words in the texts:
 
 - inventory: the YAML file that declares the cluster. `mesosctl bootstrap` applies it to the hosts.
-- role: what a host runs, such as `master` or `marathon`. Only under `marathon-role` is it a role of Mesos.
+- role: what a host runs, such as `master` or `marathon`. The id `marathon-role` is an exception: it is about the Mesos
+  role for which Marathon reserves resources.
 - edition: a numbered set of defaults for the inventory's keys.
 - the bundled runtime: mesosctl's own implementation of Mesos.
 - the message: the error that is printed with the id.

@@ -1,20 +1,21 @@
-"""Declares the ids of the preflight checks, in the order in which `mesosctl check` reports them.
+"""Declares the ids of the preflight checks, which test whether the hosts are fit to run the cluster.
 
-`mesosctl explain ID` and the manual show these texts. Each `meaning` states what is true if the check passes, `method`
-tells how the check finds out, and `advice` what to do if it fails.
+The ids are in the order in which `mesosctl check` reports them. `mesosctl explain ID` and the manual show these texts.
+`meaning` states what is true if the check passes. `method` describes how the check works. `advice` says what to do if
+the check fails.
 
 Other words in the texts:
 
 - inventory: the YAML file that declares the cluster. `bootstrap` is the command that applies it to the hosts.
 - control machine: where mesosctl runs.
-- login: the SSH account, or in the checks of the proxy, the proxy's user name and password.
-- the bundled runtime: mesosctl's own implementation of Mesos, in Python. A "bundle" is something else: a file with all
-  software for hosts without internet.
-- the guide's start scripts: Mesos' scripts such as `mesos-start-cluster.sh`, which log in to the other hosts with an
-  SSH key that the masters hold ("the nodes' key").
+- login: the SSH account. In the checks of the proxy, it is the proxy's user name and password.
+- the bundled runtime: mesosctl's own implementation of Mesos, in Python.
+- a bundle: a file with all the software for hosts that have no internet access.
+- the guide's start scripts: Mesos' scripts such as `mesos-start-cluster.sh`, described in mesosctl's install guide.
+  They run on a master, and log in to the other hosts with an SSH key that is called "the nodes' key".
 - secured: a cluster with TLS and passwords. Its "authority" is its certificate authority.
 - edition: a numbered set of defaults for the inventory's keys.
-- safety check: a check that stops an operation which would lose data.
+- safety check: a check that stops an operation if data would be lost.
 """
 
 from mesosctl.problems.ids import IdKind, declare

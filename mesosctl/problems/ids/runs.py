@@ -1,7 +1,7 @@
-"""Declares the ids of the failures that can occur on one host while a command works on it.
+"""Declares the ids of the failures that can occur on one host while a command works on that host.
 
-After such a failure, the host takes no further part in that run of the command. `mesosctl explain ID` and the manual
-show these texts. Several ids may share a declaration. Its text then lists a case for each id: "is full, or mounted
+After such a failure, the command does no further work on the host. `mesosctl explain ID` and the manual show these
+texts. If a declaration has several ids, `meaning` describes one case for each id. For example, "is full, or mounted
 read-only" explains `no-space` and `read-only`.
 
 Other words in the texts:
@@ -48,7 +48,7 @@ IDS = (
     declare(
         IdKind.FAILURE, "not-installed", meaning="The service has not been installed yet. Run `mesosctl bootstrap`."
     ),
-    # `mesosctl doctor` reports this id too, so it is declared for both kinds.
+    # This id is declared twice: as a `FAILURE` of a command, and as a `CAUSE`, which `mesosctl doctor` reports.
     *(
         declare(
             kind,
