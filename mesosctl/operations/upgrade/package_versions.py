@@ -119,8 +119,8 @@ def choose_requested_versions(run: Run, chosen: Mapping[str, str]) -> dict[str, 
             name, version = split_package_version(package, facts.package_manager)
             # Every package but ZooKeeper's counts as a package of Mesos. `Role.ZOOKEEPER` equals the string
             # "zookeeper".
-            software = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
-            by_host.setdefault(host.name, {})[name] = chosen.get(software) or version
+            choice_key = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
+            by_host.setdefault(host.name, {})[name] = chosen.get(choice_key) or version
     return by_host
 
 
@@ -133,9 +133,9 @@ def query_hosts(run: Run, requested: Mapping[str, Mapping[str, str]]) -> Version
 
     def build_program(host: Host) -> str:
         """Return a shell script that exports the proxy settings, and then runs `package_versions.sh`."""
-        words = " ".join(f"{name}={version}" for name, version in requested[host.name].items())
+        wanted_versions = " ".join(f"{name}={version}" for name, version in requested[host.name].items())
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in list_package_manager_variables(cluster))
-        variables = {"manager": run.facts[host.name].package_manager, "wanted": words}
+        variables = {"manager": run.facts[host.name].package_manager, "wanted": wanted_versions}
         return exports + render_script("operations/upgrade/package_versions.sh", variables)
 
     hosts = [host for host in run.alive if requested.get(host.name)]
