@@ -1,33 +1,34 @@
 """Marathon's launch queue: launches waiting instances on the resources that the Mesos master offers.
 
-`Launcher` tries the waiting apps on each offer in rotation, and launches one instance at a time. If several offers
-arrive together, it rotates among the offers too, so that instances spread over the agents. Jobs get what the apps
-leave. This module also keeps each app's backoff after failures, and the statistics for `GET /v2/queue`.
+An *instance* is one copy of an app or a pod. `Launcher` tries the waiting apps on each offer in rotation, and launches
+one instance at a time. If several offers arrive together, it rotates among the offers too, so that instances spread
+over the agents. Jobs, which run to completion, get the resources that the apps leave. This module also keeps each
+app's backoff after failures, and the statistics for `GET /v2/queue`.
 
-The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled, except
-those that are *held*: kept stopped on purpose, as during a backup. So a new leader has the queue as soon as it has
-loaded the instances. A launch has four steps:
+The queue is not stored separately. It consists of the instances that should run and are in the state Scheduled. So a
+newly elected Marathon leader has the queue as soon as it has loaded the instances. *Held* instances are not in the
+queue: a client keeps them stopped on purpose, as during a backup. A launch has four steps:
 
     enqueue    the instance waits; after its app's backoff, Marathon asks the master for offers (a *revive*)
     match      the instance fits an offer, and becomes Provisioned in memory
     store      the instance is stored, with the ids of its tasks and its reservation
     accept     Marathon asks the master to reserve and to launch
 
-An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent, its *site*. A
-*spare* is a reservation that is made without launching a task, so that a client can first copy data into its volumes.
-Spares are needed to move an instance, or to restore it from a backup.
+An app with persistent volumes is *resident*. Each of its instances has a reservation on one agent. The agent and the
+reservation together are the instance's *site*. A *spare* is a reservation that is made without launching a task, so
+that a client can first copy data into the new volumes. Spares are needed to move an instance, or to restore a backup.
 
 Invariants:
 
-- A task or a reservation is stored before the master hears of it. A new leader kills any task, and releases any
+- A task or a reservation is stored before it is sent to the master. A new leader kills any task, and releases any
   reservation, that is not in the store.
 - Every offer is accepted or declined, because an unanswered offer is withheld from all other frameworks.
-- Any code that needs an offer must ask for a revive. Otherwise the master may send none, because Marathon has
+- Any code that needs an offer must ask for a revive. Otherwise the master may send no offer, because Marathon has
   suppressed offers or has declined those resources before.
-- An app that cannot be launched does not hold up the others: it is skipped, and its exceptions are caught.
+- An app that cannot be launched does not delay the other apps: it is skipped, and its exceptions are caught.
 
-The generators here yield so that requests and status updates can be handled in between. Those may change apps and
-instances, so `_OfferUse` queues only ids, which are looked up again when they are needed.
+The generators here yield so that API requests and status updates can be handled in between. An app or an instance may
+therefore change during a yield. So `_OfferUse` queues only ids, and each id is looked up when it is needed.
 """
 
 from __future__ import annotations
@@ -92,23 +93,29 @@ It yields after each candidate that does not fit, because thousands may be waiti
 _EXECUTOR_EXIT_SECONDS = 10.0
 """How long a pod's executor may take to exit after its tasks have ended."""
 _CONFIRM_SECONDS = 10.0
-"""The master confirms a reservation by offering it. A spare that is not offered within this time is made again."""
+"""How long Marathon waits for a new spare to appear in an offer, which proves that the master has reserved it.
+
+After this time, the spare is reserved again.
+"""
 _USED_REFUSE_SECONDS = 0.0
-"""For how long Marathon refuses the unused rest of an accepted offer. It is 0, because the next instance may fit."""
+"""For how long the master should withhold the unused resources of an accepted offer.
+
+This is 0, because the next instance may fit into those resources.
+"""
 _LAUNCHES_PER_BATCH = 100
 """The limit on the launches from one batch of offers, unless `_LAUNCHES_PER_BATCHED_OFFER` allows more.
 
 The limit lets other work run. Afterwards, Marathon asks for the unused resources to be offered again.
 """
 _LAUNCHES_PER_BATCHED_OFFER = 5
-"""A large batch of offers is limited to this many launches, times the number of offers."""
+"""A batch of offers may always have this many launches for each of its offers, on average."""
 _MAX_OFFERS_KEPT = 5
 """How many declined offers the statistics of an app keep."""
 _SECRET_RETRY_SECONDS = 1.0
 _LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
-"""Once the launches on an offer have this total size, no more are added. The master refuses calls over 32 MiB.
+"""No more launches are added to an offer once its launches have this total size.
 
-The master then offers the unused resources again at once.
+The master refuses calls over 32 MiB. After the call, the master offers the unused resources again at once.
 """
 _OPERATIONS_PER_OFFER = 200
 """The limit on the operations on one offer. It keeps the call within the master's limits."""
@@ -134,9 +141,10 @@ class _OfferUse:
     is_first_round: bool = True
     """Whether the apps are being tried on this offer for the first time.
 
-    In the first round, an app with `GROUP_BY` skips the offer if the agent's group, such as its rack, already has an
-    instance. The constraint by itself only compares the groups that have instances. Skipping gives an offer from a
-    group without instances the chance to be used first.
+    The constraint `GROUP_BY` spreads an app evenly over groups of agents, such as racks. But the constraint only
+    compares the groups that already have instances, so alone it would never require a new rack. In the first round,
+    such an app therefore skips an offer from a group that already has an instance. An offer from an empty group can
+    then be used first.
     """
     is_exclusive: bool = False
     """Whether the offer has a launch that must be the only operation in its call to the master."""
@@ -176,7 +184,9 @@ class Launcher:
         self.matcher = Matcher(options, random)
         self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers)
         self.faults = Faults(clock)
+        """Catches the exceptions of each app, so that a broken app does not affect the other apps."""
         self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)
+        """Changes the size of existing reservations when an app's definition needs that."""
         self._spreading = Spreading(clock, self.matcher, self._want_offers)
 
         self._reviews = DefinitionReviews()
@@ -205,40 +215,43 @@ class Launcher:
         self._want_offers(self._backoff.until(app))
 
     def check_early(self, instance: Instance) -> None:
-        """Let the instance's next task pass its health check before the default delay has ended.
+        """Let the instance's next task pass its health check as early as possible.
 
-        This shortens the downtime of an instance that was held stopped.
+        By default, Mesos waits for a while before it first checks a new task. Skipping that delay shortens the downtime
+        of an instance that was held stopped.
         """
         self._checked_early.add(instance.id)
 
     def release(self, reservation: Reservation) -> None:
-        """Release a reservation that no instance needs any more. That happens when the master next offers it."""
+        """Note that no instance needs this reservation any more, so that it is released when it is next offered."""
         self._unneeded[reservation.id] = reservation
         self._want_offers()
 
     def abandon(self, reservation: Reservation) -> None:
-        """Stop asking for offers in order to release this reservation, because its agent may never make an offer
-        again.
+        """Stop waiting for the offer that would let Marathon release this reservation.
+
+        This is for a reservation whose agent may never make an offer again.
         """
         self._unneeded.pop(reservation.id, None)
 
     def look_for_reservation(self) -> None:
-        """Ask for offers, in the hope that they contain an existing reservation.
+        """Ask for offers, in the hope that an offer contains an existing reservation.
 
-        Only such an offer shows that the host of an unreachable instance with volumes is back. An abandoned
-        reservation, too, can be released only when it is offered.
+        There are two uses. If an instance with volumes is unreachable, only an offer of its reservation shows that its
+        host is back. And a reservation that was passed to `abandon` can be released only when it is offered.
         """
         self._want_offers()
 
     def look_for_site(self) -> None:
-        """Ask for offers, because an instance needs volumes to be reserved without launching a task."""
+        """Ask for offers, because an instance needs a spare: new volumes that are reserved without launching a task."""
         self._want_offers()
 
     def look_for_unknown_reservation(self) -> None:
-        """Ask for offers, because a task without an instance has ended, as happens after a restore.
+        """Ask for offers, because a task has ended that belonged to no known instance.
 
-        Marathon can then release that task's volumes right away. A pod's executor holds the volumes a little longer
-        than the pod's tasks, so offers are requested a second time after a delay.
+        Such tasks exist after Marathon's state was restored from a backup. The task's volumes can be released once they
+        are offered. A pod's executor keeps the volumes a little longer than the pod's tasks run, so offers are
+        requested a second time after a delay.
         """
         # Without a principal, Marathon makes no reservations.
         if self._options.principal:
@@ -285,8 +298,10 @@ class Launcher:
         self.faults.forget(app_id)
 
     def set_aside_reason(self, app: RunSpec) -> str | None:
-        """Return why Marathon has set this app aside and cannot launch it at all, or None if the app is not set
-        aside.
+        """Return why Marathon cannot launch this app at all, or None if nothing prevents a launch.
+
+        Such an app is "set aside". Either its stored definition is defective, or working on the app raised an
+        exception.
         """
         return self._reviews.review(app).defect or self.faults.reason(app.id)
 
@@ -328,8 +343,8 @@ class Launcher:
         return self._clock.now() - max(instance.since, self._get_backoff_end(app), self._attempts.last_used(app_id))
 
     def list_declined_offers(self, app_id: str) -> list[DeclinedOffer]:
-        """Return each agent's last offer, if that offer did not fit the definition that the app is waiting to
-        launch.
+        """Return the last offer of each agent that did not fit the app. Only offers for the waiting definition
+        count.
         """
         if self._instances.next_waiting(app_id) is None:
             return []
@@ -340,6 +355,7 @@ class Launcher:
         return next((violation.message for violation in self._secrets.violations(app)), None)
 
     def roles(self, app: RunSpec) -> Collection[str]:
+        """Return the Mesos roles whose resources the app may use."""
         return self.matcher.get_accepted_roles(app)
 
     def _get_backoff_end(self, app: RunSpec) -> float:
@@ -378,7 +394,8 @@ class Launcher:
 
         If there is much to launch, the work continues after this method has returned.
         """
-        # Run the generator to its end, and pause it whenever it has kept the event loop busy for long.
+        # Run the generator to its end, with a pause whenever it has kept the event loop busy for long. The yielded
+        # values mean nothing, so the callback ignores them.
         each_in_turn(self._clock, lambda _: None, self._use_offers(offers))
 
     def _use_offers(self, offers: Sequence[Offer]) -> Iterator[None]:
@@ -421,9 +438,9 @@ class Launcher:
             self._suppress_if_idle()
 
         def on_offers_answered() -> None:
-            # The master may not offer the unused resources again by itself. So ask for another revive if the launches
-            # had to stop at the limit. Also ask if a revive was sent while Marathon held these offers, because that
-            # revive could not bring them.
+            # The master may not offer the unused resources again by itself, so two cases need another revive. The
+            # launches may have stopped at the batch's limit. Or a revive was sent while these offers were still
+            # unanswered, when the master could not offer their resources again.
             has_revived_meanwhile = self._revives.sent != revives_before
             if (not launches_left or has_revived_meanwhile) and not self._suppressed:
                 self._want_offers()
@@ -432,7 +449,8 @@ class Launcher:
         if len(unused) == len(uses):
             on_offers_answered()
         else:
-            # The offers are accepted only when the instances are stored. Wait for the store too, to run after that.
+            # `_accept` sends its call only once the instances are stored. Writes finish in order, so this empty write
+            # makes the callback run after all offers have been accepted.
             self._effects.persist((), on_offers_answered)
 
     def _suppress_if_idle(self) -> None:
@@ -451,7 +469,10 @@ class Launcher:
         return bool(self._unneeded or instances.stranded or instances.needing_site or self.resizer.wants_offers)
 
     def _decline(self, offers: Sequence[Offer]) -> None:
-        """Decline offers. An agent under maintenance is refused only until its maintenance window ends."""
+        """Decline offers, and tell the master for how long not to repeat them.
+
+        For an agent under maintenance, that time lasts no longer than the maintenance window.
+        """
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
@@ -461,7 +482,7 @@ class Launcher:
             self._effects.decline(declined, seconds)
 
     def _prepare_offer(self, offer: Offer) -> _OfferUse:
-        """Prepare an offer for launches: confirm, resize and release the reservations in it."""
+        """Prepare an offer for launches: confirm, resize and release the reservations that the offer contains."""
         self._rotation += 1
         remaining = RemainingOffer.from_offer(offer, self._framework_id)
         self._confirm_spares(remaining)
@@ -469,7 +490,8 @@ class Launcher:
         self._spreading.remember_offer(remaining)
 
         turns = deque(self._instances.list_waiting_app_ids())
-        # In a full cluster, the first app in the queue would otherwise take everything that becomes free.
+        # Begin with another app on each offer. In a full cluster, the first app in the queue would otherwise take
+        # everything that becomes free.
         if turns:
             turns.rotate(-self._rotation % len(turns))
         return _OfferUse(
@@ -482,8 +504,8 @@ class Launcher:
     def _confirm_spares(self, remaining: RemainingOffer) -> None:
         """Confirm the spare reservations whose volumes appear in an offer.
 
-        A moving instance keeps the confirmed spare beside its current site. Any other instance has no site yet, so the
-        spare becomes its site.
+        An instance that is being moved keeps both its current site and the confirmed spare. Any other instance with a
+        spare has no site yet, so the spare becomes its site.
         """
         for reservation_id, resources in remaining.reserved.items():
             instance = self._instances.find_by_spare(reservation_id)
@@ -501,9 +523,7 @@ class Launcher:
             self._instances.put(confirmed, quiet=True)
 
     def _place_one(self, use: _OfferUse) -> _Attempts:
-        """Add one more thing to an offer. A spare reservation has priority, then an instance, and then a run of a
-        job.
-        """
+        """Add one spare, instance or job run to an offer, in that order of priority. Return whether anything fitted."""
         if self._reserve_next_spare(use):
             return True
         if (yield from self._launch_next_instance(use)):
@@ -535,8 +555,8 @@ class Launcher:
         if not isinstance(match, Match):
             return False
 
-        # Each attempt has its own id. So if a reservation that was assumed lost appears after all, no instance owns it,
-        # and it is released.
+        # Each try gets a new reservation id. An earlier spare that seemed lost may still appear in an offer. No
+        # instance owns the earlier id by then, so that spare is released.
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
         reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
@@ -571,7 +591,7 @@ class Launcher:
             if instance is None:
                 continue
             app = self._definition(instance)
-            # Offers also arrive for other apps, and must not let a crashing app restart before its backoff ends.
+            # An offer that was requested for another app must not let a crashing app restart before its backoff ends.
             if self._backoff.until(app) > self._clock.monotonic():
                 continue
             if self._reviews.review(app).defect or self.faults.is_paused(app_id):
@@ -620,7 +640,7 @@ class Launcher:
                 # The offer may fit in a later round, once other groups have got more instances.
                 use.turns.append(app.id)
             return False
-        # The offer fits. But if an agent in a group without instances may soon make an offer, wait for that.
+        # The offer fits. But skip it if an agent in an empty `GROUP_BY` group may soon make an offer.
         if not instance.reservation and self._spreading.should_pass_up(app, remaining, placed):
             use.turns.append(app.id)
             return False
@@ -692,7 +712,7 @@ class Launcher:
         )
 
     def _release_unneeded(self, remaining: RemainingOffer) -> Iterator[Offer.Operation]:
-        """Yield the operations that release each offered reservation that no instance needs.
+        """Yield the operations that release the offered reservations that no instance needs.
 
         The master may offer a reservation in several parts. The last part contains the volumes.
         """
@@ -761,8 +781,8 @@ class Launcher:
             others=tasks[1:],
         )
 
-        # This takes the instance out of the queue before it is stored. So the next offer cannot launch it again, and
-        # constraints already count it.
+        # This takes the instance out of the queue before the instance is stored. So the next offer cannot launch the
+        # instance again, and the app's constraints already count the instance.
         self._instances.update_indexes(provisioned)
         return provisioned
 
@@ -770,8 +790,8 @@ class Launcher:
 def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
     """Return whether the instance's spare reservation may be made on this agent.
 
-    A hold or a move can ask for a particular host, where "" means any host. A move must also leave the current host.
-    Hosts are compared rather than agent ids, because a host can return as a new agent.
+    The client that holds or moves the instance can ask for a particular host, where "" means any host. A move must also
+    leave the current host. Hosts are compared rather than agent ids, because a host can return with a new agent id.
     """
     if instance.move is None:
         return instance.hold is None or instance.hold.host in ("", agent.host)
@@ -807,8 +827,8 @@ class _Delay(NamedTuple):
 class LaunchDelays:
     """The backoff: delays the next launch of an app after its tasks have failed.
 
-    A delay belongs to one configuration of an app. Scaling the app keeps the delay. After any other change, the app
-    starts without a delay. Times are on the monotonic clock.
+    A delay belongs to one configuration of an app, which is its definition without the number of instances. So scaling
+    the app keeps the delay. After any other change, the app starts without a delay. Times are on the monotonic clock.
     """
 
     def __init__(self) -> None:
@@ -862,8 +882,9 @@ class LaunchAttempt:
         self._offers: dict[str, UnusedOffer] = {}
         """The last few declined offers by agent id, oldest first."""
         self.configuration = ""
+        """The version of the app's configuration that the offers in `declined` were tested against."""
         self.declined: dict[str, DeclinedOffer] = {}
-        """The last offer of each agent, if it did not fit the app's version `configuration`."""
+        """The last offer of each agent by agent id, if that offer did not fit."""
 
     def record_used_offer(self, agent_id: str, now: float) -> None:
         self._processed += 1
@@ -912,7 +933,7 @@ class LaunchAttempt:
 
 
 class LaunchAttempts:
-    """The launch attempts of all waiting apps."""
+    """The offer statistics of all waiting apps: one `LaunchAttempt` for each app."""
 
     def __init__(self) -> None:
         self._attempts: dict[str, LaunchAttempt] = {}
@@ -930,21 +951,21 @@ class LaunchAttempts:
         return (attempt and attempt.last_used) or 0.0
 
     def list_declined_offers(self, app: RunSpec) -> list[DeclinedOffer]:
-        """Return each agent's last offer, if it was declined for this configuration of the app."""
+        """Return the last offer of each agent that did not fit. Only offers for this configuration of the app count."""
         attempt = self._attempts.get(app.id)
         return list(attempt.declined.values()) if attempt and attempt.configuration == config_version(app) else []
 
     def keep_only(self, waiting: Iterable[str]) -> None:
-        """Forget the attempts of apps that do not wait any more."""
+        """Forget the statistics of all apps whose ids are not in `waiting`."""
         kept = set(waiting)
         for app_id in self._attempts.keys() - kept:
             del self._attempts[app_id]
 
 
 def _summarize_rejections(declined: Counter[Reason], processed: int) -> dict[str, tuple[int, int]]:
-    """Return for each reason how many offers it has rejected, and how many offers it was tested on.
+    """Return two numbers for each reason: the offers declined for that reason, and the offers tested for it.
 
-    The reasons are tested in the order of `Reason`, and a rejected offer is not tested further. `processed` is the
+    The reasons are tested in the order of `Reason`, and a declined offer is not tested further. `processed` is the
     total number of offers.
     """
     summary = {}

@@ -119,14 +119,14 @@ class PlannedUpdate(NamedTuple):
     specs: dict[str, RunSpec]
     """The apps and the pods of the new tree, by id."""
     returned: Collection[str]
-    """The ids of the apps that are rolled back to an earlier definition."""
+    """The ids of the apps that this update rolls back ("returns") to an earlier definition."""
 
 
 class Marathon:
-    """The state and the decisions of the leading Marathon.
+    """Holds the state and makes the decisions of the Marathon server that is the elected leader.
 
-    All work happens in calls of these methods or in the clock's timers, and never blocks. A parameter `by` is the name
-    of the user who makes a change, for the app's history.
+    All work happens in calls of these methods or in the clock's timers, and never blocks. Several methods have a
+    parameter `by`. It is the name of the user who makes the change, and is recorded in the app's history.
     """
 
     def __init__(
@@ -161,6 +161,7 @@ class Marathon:
         self.secrets.list_other_specs = lambda: self.jobs.apps
 
         self._replaced = ReplacedTasks(clock, effects)
+        """Records of unreachable tasks that have been replaced, but may still be running."""
         self._reachability = HostReachability(clock, effects)
         self._health = HealthChecks(
             clock, effects, self._instances, self._reachability, self._on_unhealthy, self._queue.add
@@ -222,19 +223,22 @@ class Marathon:
             may_serve=self._may_serve,
         )
         self._giving_way = GivingWay(clock, self._instances, self._launcher, self._health_view, self._reconcile_now)
+        """Chooses an old instance to stop when a new instance has no room otherwise."""
         self._deployments = Deployments(
             clock, effects, self._queue.add, self._on_app_removed, self._on_deployment_finished
         )
 
     def start(self, snapshot: Snapshot) -> None:
-        """Begin to lead, with the state from the store.
+        """Take over as the leader, with the state from the store.
 
-        Deployments continue, and the periodic work is scheduled. Tasks are reconciled later, in `on_connected`.
+        Deployments continue, and the periodic work is scheduled. The master is asked about the tasks later, in
+        `on_connected`.
         """
         self._set_root(snapshot.root)
         self._version = snapshot.root.version or format_version(self._clock.now())
         self.history.load(snapshot.histories)
-        # Some stored instances are only records of replaced tasks that may still be running. They are kept apart.
+        # Some stored entries are not real instances, but only records of replaced tasks that may still be running.
+        # These records are loaded separately.
         instances = [instance for instance in snapshot.instances if not is_record(instance)]
         self._instances.load(instances)
         self._replaced.load(filter(is_record, snapshot.instances))
@@ -259,7 +263,7 @@ class Marathon:
 
     @property
     def seconds_led(self) -> float:
-        """For how long this Marathon has led."""
+        """For how many seconds this Marathon server has been the leader."""
         return self._clock.monotonic() - self._began
 
     @property
@@ -293,10 +297,13 @@ class Marathon:
         return instances.find_by_task(task_id) or instances.get(task_id) or instances.find_by_next_task(task_id)
 
     def volume_sizes(self, app: RunSpec) -> VolumeSizes:
+        """Return the largest existing size of each of the app's persistent volumes, by the volume's name."""
         return existing_sizes(self._instances.list_by_app(app.id))
 
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
-        """Return the latest result of each of the instance's health checks. A check without a result yields None."""
+        """Return the latest result of each of the instance's health checks, with None for a check that has no
+        result.
+        """
         return self._health.get_results_for_api(instance)
 
     def healthy(self, instance: Instance) -> bool | None:
@@ -330,13 +337,14 @@ class Marathon:
         """Return how the ingress and VIPs may use an instance, or None if the instance must get no requests.
 
         - "ready": the instance has passed its checks.
-        - "unknown": it has not passed them yet.
-        - "unreachable": it fails its checks or its agent is lost, but it may still be serving.
+        - "unknown": the instance has not passed its checks yet.
+        - "unreachable": the instance fails its checks or its agent is lost. But the cause may be the network, so
+          clients may still reach the instance.
         """
         if instance.task is None or self.is_leaving(instance):
             return None
         if instance.condition is Condition.RUNNING:
-            # `app.checked` means that the app has health checks.
+            # An instance without health checks counts as healthy.
             healthy = self.healthy(instance) if instance.app.has_health_checks else True
             if healthy is not False:
                 return "ready" if healthy and self.passes_readiness(instance) else "unknown"
@@ -371,10 +379,12 @@ class Marathon:
 
     @property
     def has_names(self) -> bool:
+        """Whether the cluster has DNS names and VIPs."""
         return self._lifecycle.kills.has_names
 
     def diagnose(self, app: RunSpec) -> Diagnosis:
-        """Return the status of an app or a pod, and its cause."""
+        """Return the status of an app or a pod, together with the cause of that status."""
+        # `turn` tells which deployment is changing the app, and what the app waits for in that deployment.
         turn, urls = self._deployments.find_turn(app.id), self.serving.list_urls(app)
         return self._diagnoser.diagnose(app, turn=turn, connected=self._connected, urls=urls)
 
@@ -394,14 +404,15 @@ class Marathon:
         return f"{safe_id(app.id)}.instance-{self._make_uuid()}"
 
     def reconcile_soon(self) -> None:
-        """Schedule a run of the reconcile queue, to act on what was changed through `residents`."""
+        """Schedule a run of the reconcile queue. Call this after changing an instance through `self.residents`."""
         self._queue.run_soon()
 
     def queue(self) -> list[QueueItem]:
+        """Return the launch queue, with one item for each app that has instances waiting to be launched."""
         return self._launcher.items()
 
     def reset_delay(self, app_id: str) -> None:
-        """Launch the app's waiting instances at once."""
+        """End the app's backoff after failures, so that its waiting instances are launched at once."""
         self._launcher.reset_delay(app_id)
 
     def update_root(
@@ -414,11 +425,11 @@ class Marathon:
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
-        """Apply `change` to the current tree of groups, and start and return the deployment of the result.
+        """Apply `change` to the current tree of groups, start a deployment of the new tree, and return the deployment.
 
         The root and all changed apps get the deployment's version. The apps in `restart` are restarted even if they are
-        unchanged. For an app that is scaled down, `kills` maps its id to the instances to kill first. A deployment
-        without steps is done when this method returns.
+        unchanged. `kills` maps the id of an app that is scaled down to the instances to kill first. `force` cancels
+        running deployments of the same apps. A deployment without steps is done when this method returns.
 
         Raise LockedError, TooManyDeploymentsError or ValidationError if the change is refused. Exceptions from `change`
         pass through.
@@ -426,9 +437,9 @@ class Marathon:
         return self._update(change, force=force, version=version, restart=set(restart), kills=kills, by=by)
 
     def cancel(self, deployment_id: str, *, force: bool = False, by: str | None = None) -> Deployment | None:
-        """Cancel a deployment, and return the new deployment that reverts it.
+        """Cancel a deployment, and return a new deployment that reverts the cancelled one.
 
-        Instances that have survived from before the cancelled deployment are kept. With `force`, nothing is reverted
+        Old instances that the cancelled deployment had not replaced yet keep running. With `force`, nothing is reverted
         and the result is None. Raise UnknownDeploymentError if there is no such deployment.
         """
         deployment = self._deployments.get(deployment_id)
@@ -454,10 +465,10 @@ class Marathon:
     def kill(
         self, ids: Iterable[str], *, scale: bool = False, wipe: bool = False, force: bool = False, by: str | None = None
     ) -> Deployment | None:
-        """Kill the tasks or instances with these ids. By default, they are replaced and the result is None.
+        """Kill the tasks or instances with these ids. By default, new tasks replace them, and the result is None.
 
-        With `scale`, their apps are scaled down instead, and the resulting deployment is returned. That can raise the
-        same errors as `update_root`. With `wipe`, the instances are removed along with their reservations.
+        With `scale`, their apps are scaled down instead, and the resulting deployment is returned. Scaling can raise
+        the same errors as `update_root`. With `wipe`, the instances are removed along with their reservations.
         """
         instances = {i.id: i for i in map(self.find_instance, ids) if i is not None}
         if scale:
@@ -477,7 +488,7 @@ class Marathon:
     # The master.
 
     def on_connected(self, region: str | None = None, framework_id: str = "") -> None:
-        """Reconcile all tasks and resume launches and kills, now that Marathon has subscribed to a master.
+        """Ask about all tasks and resume launches and kills, now that Marathon has subscribed to a master.
 
         `region` is the master's region. Apps run in that region unless they ask for another.
         """
@@ -494,11 +505,12 @@ class Marathon:
         self.agents.on_disconnected()
 
     def handle_offers(self, offers: Sequence[Offer]) -> None:
-        """Accept or decline each of these offers. If there is much to launch, that continues after this method
-        returns.
+        """Accept or decline each of these offers.
+
+        If there is much to launch, the work continues after this method has returned.
         """
-        # If the reservation of an unreachable instance is offered, its task has ended. `kill` stops waiting for the
-        # task.
+        # A reservation is offered only when no task uses it. So if an unreachable ("stranded") instance's reservation
+        # is offered, the instance's task has ended. `kill` makes Marathon stop waiting for that task.
         for instance in self._launcher.find_stranded_in_offers(offers):
             self._lifecycle.kill(instance)
         self._review_lost_tasks(offers)
@@ -507,7 +519,7 @@ class Marathon:
         self._queue.run_soon()
 
     def handle_status(self, status: TaskStatus) -> None:
-        """Apply a status update. It is acknowledged once its consequences are stored."""
+        """Apply a task's status update. The update is acknowledged to the master once its consequences are stored."""
         self.agents.note_task_status(status.task_id.value)
         if not self.jobs.handle_status(status):
             self._lifecycle.handle_status(status)
@@ -516,7 +528,7 @@ class Marathon:
     # Probes.
 
     def handle_probe_result(self, probe: Probe, result: ProbeResult) -> None:
-        """Pass the result of a probe to the check that sent it."""
+        """Pass the result of a probe, which is one network request to a task or a host, to the check that sent it."""
         match probe.purpose:
             case Purpose.HEALTH:
                 self._health.handle_probe_result(probe, result)
@@ -540,7 +552,7 @@ class Marathon:
         returned: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
     ) -> PlannedUpdate:
-        """Validate a change from the tree `old` to the tree `new`, and return the plan for it.
+        """Validate a change from the tree `old` to the tree `new`, and return the plan for the change.
 
         This assigns service ports and versions, and raises ValidationError if the change is invalid. `returned` has the
         ids of the apps that are rolled back. `update_root` describes the other options.
@@ -563,6 +575,7 @@ class Marathon:
         changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
+        # This raises ValidationError if the changes are too large to be stored.
         self._effects.check(changes)
 
         new_apps = collect_apps(target)
@@ -576,6 +589,7 @@ class Marathon:
         Raise LockedError if there are any and `force` is not set. Raise TooManyDeploymentsError if the limit on running
         deployments is reached.
         """
+        # A running deployment locks the apps that it changes.
         locking = self._deployments.find_locking_ids(deployment.affected)
         if locking and not force:
             raise LockedError(locking)
@@ -671,7 +685,7 @@ class Marathon:
         return self._update(change, force=force, kills=by_app, by=by)
 
     def _has_stale_instances(self, app: RunSpec) -> bool:
-        """Return whether the app has instances whose configuration differs from `app`."""
+        """Return whether any instance of the app runs another configuration than the definition `app` has."""
         configuration = config_version(app)
         return any(config_version(instance.app) != configuration for instance in self._instances.list_by_app(app.id))
 
@@ -700,10 +714,10 @@ class Marathon:
             self.ports.update_app(app_id, self._specs.get(app_id))
 
     def _launch_and_kill(self, app_id: str) -> None:
-        """Work out an app's desired state, and launch and kill what the reconciler decides.
+        """Work out an app's desired state, and launch and kill the instances that the reconciler chooses.
 
-        The desired state comes from the deployment that locks the app, or else from the tree. Large changes are made in
-        batches, and the app is queued again for the rest.
+        If a deployment is changing the app, that deployment determines the desired state. Otherwise the tree does.
+        Large changes are made in batches, and the app is queued again for the rest.
         """
         instances = self._instances.list_by_app(app_id)
         desired = self._deployments.desired_state(app_id)
@@ -726,8 +740,8 @@ class Marathon:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
-                # `suspend` keeps an instance that has volumes, so that it can be resumed. It removes any other
-                # instance.
+                # `suspend` kills the task. An instance with volumes is kept, so that it can be resumed later. Any other
+                # instance is removed.
                 self._lifecycle.suspend(instance)
         self._add_instances(desired, min(launch_count, batch_size))
 
@@ -737,7 +751,7 @@ class Marathon:
             self._deployments.on_app_done(app_id)
 
     def _stop_instance_to_make_room(self, desired: DesiredState) -> None:
-        """Stop one old instance if it leaves no room for a new instance (see `giving_way.py`)."""
+        """Stop one old instance if the cluster otherwise has no room for a new instance (see `giving_way.py`)."""
         seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
         if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
             message = f"instance on {instance.agent.host} stopped to make room for its successor"
@@ -757,9 +771,9 @@ class Marathon:
     def _count_room_in_queue(self, app_id: str) -> int:
         """Return how many more of the app's instances may be added to the launch queue.
 
-        The limits on the number of instances also limit the queue. An app that is already stored may exceed these
-        limits, and must still make progress. So every app may have `_MIN_BATCH_SIZE` instances in the queue. More are
-        added as those are launched.
+        Marathon limits the instances of one app and the instances in total. The same limits apply to the waiting
+        instances. But an app that is already stored may exceed these limits, and must still make progress. So every app
+        may have `_MIN_BATCH_SIZE` instances in the queue, and more are added as the waiting instances are launched.
         """
         limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
         room = min(
@@ -769,15 +783,14 @@ class Marathon:
         return max(0, room, _MIN_BATCH_SIZE - waiting)
 
     def _add_instances(self, desired: DesiredState, count: int) -> None:
-        """Add `count` instances to the launch queue. Suspended instances are reused before new instances are
-        created.
-        """
+        """Add `count` instances to the launch queue. Suspended instances are reused before new ones are created."""
         if not count:
             return
 
         app, now = desired.app, self._clock.now()
-        # A deployment waits only for instances whose creation time is at or after its version, which is a timestamp. A
-        # version can be slightly ahead of the clock. So never use an earlier time than the latest version.
+        # A deployment's version is a timestamp, and the deployment waits only for the instances created at or after
+        # that time. A version can be slightly ahead of the clock, so a new instance could seem older than its
+        # deployment. To prevent that, the creation time is never earlier than the latest version.
         created = max(now, parse_version(self._version))
 
         stopped = [instance for instance in self._instances.list_by_app(app.id) if instance.goal is Goal.STOPPED]
@@ -796,7 +809,7 @@ class Marathon:
     def _choose_definition(self, instance: Instance) -> RunSpec:
         """Return the definition that a waiting instance should run.
 
-        During a deployment, the current step decides that. Otherwise it is the app's current definition.
+        During a deployment, the deployment's current step supplies the definition. Otherwise the tree does.
         """
         desired = self._deployments.desired_state(instance.app_id)
         if desired:
@@ -817,21 +830,23 @@ class Marathon:
     # Tasks that Marathon cannot reach.
 
     def _may_serve(self, instance: Instance) -> bool:
-        """Return whether the instance was serving when Marathon last had news of it. If so, clients may still use
-        it.
+        """Return whether clients may still use an instance that Marathon cannot reach.
+
+        They may if the instance was serving requests when Marathon last had news of it.
         """
         if instance.task is None or instance.task.started_at is None:
             return False
-        # An inherited instance was launched by an earlier leader. The results of that leader's checks are lost.
+        # An inherited instance was launched by an earlier leader. That leader's readiness results are lost, so an
+        # inherited instance does not need them here.
         is_inherited = self._instances.age(instance.task) > self.seconds_led
         if not (is_inherited or self.passes_readiness(instance)):
             return False
         return self._health.may_serve(instance, is_inherited=is_inherited)
 
     def _get_health_for_kill_selection(self, instance: Instance) -> bool | None:
-        """Return the instance's health for choosing what to kill.
+        """Return the instance's health, as the reconciler should see it when choosing which instances to kill.
 
-        A failure that the network may have caused counts as unknown (None).
+        A failed check counts as unknown (None) if the network may have caused the failure.
         """
         healthy = self._health.healthy(instance)
         return None if healthy is False and self._may_serve(instance) else healthy
@@ -839,9 +854,9 @@ class Marathon:
     def _review_lost_tasks(self, offers: Sequence[Offer]) -> None:
         """Use offers to find out which unreachable tasks have ended.
 
-        If a task's host makes an offer under a new agent id, the task has ended. Marathon forgets it at once, so that
-        no client is sent to another task that gets the same ports. If the task's own agent makes an offer, Marathon
-        asks the master about the task.
+        If a task's host makes an offer under a new agent id, the task has ended. Marathon forgets the task at once,
+        because another task may get the same ports and would then receive the old task's clients. If the task's own
+        agent makes an offer, Marathon asks the master about the task.
         """
         lost = self._list_lost_instances()
         if not lost:
@@ -868,15 +883,15 @@ class Marathon:
     def _list_lost_instances(self) -> list[Instance]:
         """Return the unreachable instances that were replaced, but whose tasks may still be running.
 
-        There are two kinds. A "fallback" may still get requests from clients. A "record" is only a note about an
-        instance that has been removed.
+        There are two kinds. An instance in `fallbacks` may still get requests until its replacement is ready. An entry
+        of `_replaced` is only the record of an instance that has been removed.
         """
         return [*self._instances.fallbacks.values(), *self._replaced.all()]
 
     def _ask_master_about(self, lost: Iterable[Instance]) -> None:
-        """Ask the master about unreachable tasks.
+        """Ask the master for the status of the tasks of these unreachable instances.
 
-        If the master was elected after a task became unreachable, it does not report the task's end unless it is asked.
+        A master that was elected after a task became unreachable reports the task's end only when asked.
         """
         tasks: list[tuple[str, str | None]] = []
         for instance in lost:
@@ -905,9 +920,9 @@ class Marathon:
             self._effects.reconcile(None)
 
     def _reconcile_old_tasks(self) -> None:
-        """Reconcile the tasks of apps and jobs, except for tasks that were launched only just now.
+        """Ask the master about the tasks of apps and jobs, except for tasks that were launched only just now.
 
-        Their launch may still be on its way to the master, which would therefore report them as gone.
+        The launch of a new task may still be on its way to the master. The master would then report the task as gone.
         """
         self._reconcile_tasks(least_age=_OVERDUE_SECONDS)
         self.jobs.reconcile(least_age=_OVERDUE_SECONDS)
