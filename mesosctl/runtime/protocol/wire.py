@@ -37,7 +37,7 @@ import msgspec
 
 T = TypeVar("T")
 
-# The integer types of protobuf. The last annotation of each is its `Kind`.
+# The integer types of protobuf. Each ends with a string such as "int32", which `_parse_field` uses as `Field.kind`.
 Int32 = Annotated[int, msgspec.Meta(ge=-(2**31), le=2**31 - 1), "int32"]
 Int64 = Annotated[int, "int64"]
 UInt32 = Annotated[int, msgspec.Meta(ge=0, le=2**32 - 1), "uint32"]
@@ -72,7 +72,8 @@ class WireEnum(StrEnum):
 
 def written(value: T) -> T:
     """Declare a default for a field, and have the field written to JSON even when it has that default value."""
-    # `omit_defaults` makes msgspec leave out plain defaults only. A default that comes from a factory is written.
+    # `WireMessage` sets `omit_defaults`, so msgspec leaves out a field that has a plain default value. But msgspec
+    # always writes a default that comes from a factory like this one.
     return msgspec.field(default_factory=lambda: value)
 
 
@@ -80,7 +81,8 @@ def written(value: T) -> T:
 class Field:
     """The description of one field of a message class.
 
-    If the field holds a message or an enum, `type` is the class of that message or enum.
+    `label` says how many values the field has, and `kind` is the protobuf type of those values. If the field holds a
+    message or an enum, `type` is the class of that message or enum.
     """
 
     name: str
@@ -99,7 +101,7 @@ def fields(message: type[WireMessage]) -> tuple[Field, ...]:
 
 
 def head(number: int, length: int) -> bytes:
-    """Return the bytes that precede an embedded message in protobuf: the field's tag, and the message's length.
+    """Return the header that precedes an embedded message in protobuf: the field's tag, and the message's length.
 
     The tag is the field's `number`, followed by three bits for the wire type. Type 2 means "length-delimited".
     """
@@ -120,8 +122,8 @@ def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     value_type, *metadata, number = get_args(annotation)
     label: Label = "required" if required else "optional"
 
-    # The label is different if the value's type is wrapped in `tuple[X, ...]` or `dict[str, X]`. Unwrap these, and `X |
-    # None`, to get X.
+    # Unwrap a tuple, a dict or a union with None to get the type of a single value. A tuple or a dict also determines
+    # the label.
     origin = get_origin(value_type)
     if origin is tuple:
         label, value_type = "repeated", get_args(value_type)[0]
@@ -130,9 +132,9 @@ def _parse_field(name: str, annotation: Any, required: bool) -> Field:
     elif origin in (Union, types.UnionType):
         value_type = next(option for option in get_args(value_type) if option is not type(None))
 
-    # An integer type such as `UInt32` is itself an `Annotated`, whose last annotation is the kind ("uint32"). Inside a
-    # tuple, a dict or a union, it still has to be unpacked here. In a plain `Annotated[UInt32, 1]`, Python has
-    # flattened the nested `Annotated`, so the kind is in `metadata` already.
+    # An integer type such as `UInt32` is itself an `Annotated` that ends with the kind ("uint32"). Python flattens
+    # `Annotated[UInt32, 1]` into a single `Annotated`, so in that case `metadata` already has the kind. But if the
+    # integer type was inside a tuple, a dict or a union, its `Annotated` still has to be unpacked.
     if get_origin(value_type) is Annotated:
         value_type, *metadata = get_args(value_type)
     if metadata:

@@ -2,14 +2,15 @@
 
 The master, the agent and Marathon use this class for their accounting. It maps each "kind" to an amount:
 
-- A kind is a resource's name plus every property that keeps two resources from being added (see `kinds.py`). For
-  example, unreserved CPUs and CPUs that are reserved for a role are two kinds.
+- A kind is everything about a resource except its amount: its name, its reservations, and so on (see `kinds.py`).
+  Only amounts of the same kind are added up. For example, unreserved CPUs and reserved CPUs are two kinds.
 - An amount is a scalar, `Ranges` of integers such as ports, or a set of `Items` (see `amounts.py`). A scalar is an int
   that counts thousandths, so 1.5 CPUs are 1500.
 
-A reservation can have several levels: a reservation for the role `eng` can be refined to `eng/web`.
+A reservation can have several levels: resources that are reserved for the role `eng` can be reserved again
+("refined") for its sub-role `eng/web`.
 
-The functions at the end condense resources into the totals by name that Mesos' older HTTP endpoints show.
+The functions at the end of this file compute one total for each resource name, for Mesos' older HTTP endpoints.
 """
 
 from __future__ import annotations
@@ -68,8 +69,8 @@ class Resources:
     def to_messages(self, form: Form = Form.REFINED) -> tuple[Resource, ...]:
         """Return the resources as `Resource` messages. `form` selects the format in which reservations are written.
 
-        SIMPLE is Mesos' older format, which cannot express a reservation with several levels. Raise ResourcesError if
-        such a reservation would have to be written as SIMPLE.
+        `Form.REFINED` is Mesos' newer format. `Form.SIMPLE` is the older format, which cannot express a reservation
+        with several levels. Raise ResourcesError if such a reservation would have to be written as SIMPLE.
         """
         return tuple(kinds.make_message(kind, amount, form) for kind, amount in self._amounts.items())
 
@@ -152,7 +153,8 @@ class Resources:
     def select_checkpointed(self) -> Resources:
         """Return the resources that an agent must save ("checkpoint") on its disk.
 
-        These are the dynamic reservations and the persistent volumes, except those that belong to a resource provider.
+        These are the dynamic reservations and the persistent volumes. Resources that come from a resource provider,
+        such as a storage plugin, are left out.
         """
         return self.filter(
             lambda kind: kind.provider is None and (kind.is_dynamically_reserved or kind.is_persistent_volume)
@@ -177,7 +179,7 @@ class Resources:
         return self._group_by(lambda kind: kind.allocated)
 
     def allocated_to(self, role: str) -> Resources:
-        """Return the same resources, marked as allocated to this role instead of any previous one."""
+        """Return the same resources, marked as allocated to this role. Any previous allocation is replaced."""
         return self._map_kinds(lambda kind: kinds.with_allocation(kind, role))
 
     def to_unallocated(self) -> Resources:
@@ -197,8 +199,8 @@ class Resources:
         amounts: dict[ResourceKind, Amount] = {}
         for kind, amount in self._amounts.items():
             if kind.is_persistent_volume:
-                # The amount of a shared volume counts how many copies of the volume are held. Use the volume's size
-                # instead.
+                # Several tasks can use a shared volume at once, and its amount is the number of uses, not its size.
+                # `quantity` returns the size for both shared and ordinary volumes.
                 amount = kind.quantity(amount)
                 kind = kinds.without_volume(kind)
             amounts[kind] = plus(amounts[kind], amount) if kind in amounts else amount

@@ -1,11 +1,11 @@
 """The three types of amount that a Mesos resource can have: a scalar, ranges of integers, or a set of names.
 
 A scalar, such as CPUs or memory, is a plain int that counts thousandths, because Mesos computes with three decimals.
-Ranges are used for ports. All three types support `+` (union), `-` (difference), `>=` (contains) and a truth value (not
-empty), so `Resources` can treat them alike.
+Ranges are used for ports. All three types support `+` (union), `-` (difference) and `>=` (contains), and are false when
+empty. So the collection class `Resources` (in `algebra.py`) can treat them alike.
 
-`Quantities` is a simpler total: scalars by name, regardless of roles and reservations. The master uses it for quotas
-and fair shares.
+`Quantities` is a simpler collection. It has one total for each scalar resource, regardless of roles and reservations.
+The master uses it for quotas and fair shares.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from mesosctl.runtime.protocol.resources import Value
 
 
 class ResourcesError(ValueError):
-    """Resources are malformed, or an operation needs resources that are missing. The error's text follows Mesos'."""
+    """Resources are malformed, or an operation needs resources that are missing. The wording matches Apache Mesos."""
 
 
 SCALAR_LIMIT = 2**63 / 1000
@@ -70,7 +70,8 @@ class Ranges:
 
     def __sub__(self, other: Ranges) -> Ranges:
         remaining: list[tuple[int, int]] = []
-        # Cut the other ranges out of each range from left to right. `begin` moves to the start of what is left.
+        # Cut the ranges of `other` out of each range, from left to right. After each cut, `begin` is the start of the
+        # part that is still left.
         for begin, end in self.bounds:
             for low, high in other.bounds:
                 if high < begin or low > end:

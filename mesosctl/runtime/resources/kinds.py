@@ -4,8 +4,9 @@ The kind is everything about a resource except how much of it there is: its name
 allocated to, and so on. Two resources can be added only if their kinds are equal. The amount is a scalar (an int that
 counts thousandths), `Ranges` of integers, or a set of `Items`.
 
-A resource's reservations form a stack, because a reservation for the role `eng` can be "refined" to the role `eng/web`.
-Mesos has an older and a newer way to write reservations in a message: see `Form`.
+A resource's reservations form a stack with one or more levels. For example, a resource that is reserved for the role
+`eng` can be reserved again ("refined") for the sub-role `eng/web`. Mesos has an older and a newer way to write
+reservations in a message: see `Form`.
 """
 
 from __future__ import annotations
@@ -29,16 +30,19 @@ class Form(Enum):
     """The way in which a resource's reservations are written in a message."""
 
     REFINED = auto()
-    """The whole stack, in the field `reservations`.
+    """The newer form: the field `reservations` has the whole stack.
 
-    The master and the agents use this form, and so do frameworks with the capability RESERVATION_REFINEMENT.
+    It is used by the master, by the agents, and by frameworks that have the capability RESERVATION_REFINEMENT.
     """
     SIMPLE = auto()
-    """The older fields `role` and `reservation`, which can express only one level. Used for other frameworks."""
-    ENDPOINT = auto()
-    """The field `reservations`, and also the older fields unless the stack has several levels.
+    """The older form: the fields `role` and `reservation`, which can express only one level.
 
-    The operator API and the older HTTP endpoints use this form.
+    It is used for frameworks that lack the capability RESERVATION_REFINEMENT.
+    """
+    ENDPOINT = auto()
+    """Both forms together. The older fields are left out if the stack has several levels.
+
+    It is used by the operator API and the older HTTP endpoints.
     """
 
 
@@ -101,9 +105,9 @@ class ResourceKind(msgspec.Struct, frozen=True, cache_hash=True, gc=False):
         return reserved_role is None or reserved_role == role or is_below(role, reserved_role)
 
     def quantity(self, amount: Amount) -> int:
-        """Return the size of a scalar in thousandths, or 0 for ranges and sets.
+        """Return the size of a scalar resource in thousandths, or 0 for ranges and sets.
 
-        The copies of a shared volume count only once.
+        For a shared volume, return the size of the volume, however many copies `amount` counts.
         """
         if self.shared is not None:
             return self.shared

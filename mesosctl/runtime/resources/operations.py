@@ -49,17 +49,18 @@ class Conversion(NamedTuple):
 
 
 def apply_conversions(resources: Resources, conversions: Iterable[Conversion]) -> Resources:
-    """Return the resources after all conversions, in order. Raise ResourcesError if one cannot be applied."""
+    """Apply the conversions in order, and return the result. Raise ResourcesError if any conversion fails."""
     for conversion in conversions:
         resources = conversion.apply(resources)
     return resources
 
 
 def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Resource]) -> Resources:
-    """Return an agent's configured resources, after applying the reservations and volumes that the agent has saved.
+    """Return an agent's total resources, including the reservations and volumes that the agent has saved on its disk.
 
-    `checkpointed` lists those dynamic reservations and persistent volumes. Raise ResourcesError if they do not fit into
-    `resources`.
+    `resources` is what the agent is configured with. `checkpointed` lists the saved dynamic reservations and persistent
+    volumes. Each of these replaces the plain resources that it was made from. Raise ResourcesError if `resources` has
+    too little for that.
     """
     total = Resources.from_messages(resources)
     for resource in checkpointed:
@@ -69,20 +70,24 @@ def apply_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Res
 
 
 def strip_claims(resources: Resources) -> Resources:
-    """Return the resources as they were before they were allocated, reserved dynamically or made into volumes."""
+    """Return the resources without their "claims": allocations, dynamic reservations and persistent volumes.
+
+    A volume becomes plain disk space again. Static reservations are kept.
+    """
     base = resources.to_unallocated().without_volumes()
     # Remove the dynamic reservations. A reservation can have several levels (`eng`, then `eng/web`), and each pass
-    # removes one. No volumes are left by now, so `select_checkpointed` returns only dynamically reserved resources.
+    # removes one level. `select_checkpointed` returns volumes and dynamically reserved resources, but no volumes are
+    # left by now.
     while reserved := base.select_checkpointed():
         base = base - reserved + reserved.pop_reservation()
     return base
 
 
 def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
-    """Return an agent's `resources`, enlarged just enough to cover the resources `held`, which are in use.
+    """Return an agent's `resources`, enlarged just enough to include `held`, the resources that are in use.
 
     Allocations, dynamic reservations and volumes in `held` are ignored: a volume of 100 MB counts as 100 MB of disk. A
-    MOUNT disk cannot be split, so the result has such a disk with exactly the size that it has in `held`.
+    MOUNT disk is indivisible. If its size differs in `held`, the disk from `held` replaces the disk in `resources`.
     """
     missing = strip_claims(held) - resources
     resized = {kind for kind, _ in missing.items() if kind.is_indivisible}

@@ -1,7 +1,8 @@
 """Parses a description of Mesos resources, such as the value of the agent's flag `--resources`.
 
-The text is either a list such as `cpus:4;mem:8192;ports:[31000-32000];disk(role):100`, where parentheses reserve a
-resource for a role, or a JSON array of `Resource` messages. The error messages follow those of Apache Mesos.
+The text is either a JSON array of `Resource` messages, or a list such as
+`cpus:4;mem:8192;ports:[31000-32000];disk(web):100`. In this list, `disk(web)` is disk space that is reserved for the
+role `web`. The error messages match Apache Mesos.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ def parse(text: str, default_role: str) -> list[Resource]:
 
 
 def _check_allowed_in_flag(resource: Resource) -> None:
-    """Raise ResourcesError for a volume, a revocable resource or a dynamic reservation.
+    """Raise ResourcesError for a persistent volume, a revocable resource or a dynamic reservation.
 
-    These only arise at run time.
+    A flag cannot declare these, because they are only created while the cluster runs.
     """
     if resource.disk is not None and resource.disk.persistence is not None:
         raise ResourcesError("Persistent volumes cannot be specified at the command line")

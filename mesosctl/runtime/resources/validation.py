@@ -57,6 +57,7 @@ def _check_value(resource: Resource) -> None:
         value = resource.scalar.value
         if not abs(value) < SCALAR_LIMIT:  # also true for NaN
             raise ResourcesError("Invalid scalar resource")
+        # Mesos computes in thousandths. Refuse a negative value, and also a tiny value that would be rounded to zero.
         if value != 0 and to_thousandths(value) <= 0:
             raise ResourcesError("Invalid scalar resource: value <= 0")
     elif resource.ranges is not None:
@@ -74,8 +75,9 @@ def _check_ranges(ranges: Value.Ranges) -> None:
 
 
 def _check_disk(name: str, disk: Disk) -> None:
-    """Check a resource's `disk` field, including the disk's source. Only the resource named "disk" may have this
-    field.
+    """Check a resource's `disk` field, including the disk's source.
+
+    Only the resource named "disk" may have this field.
     """
     if name != "disk":
         raise ResourcesError(f"DiskInfo should not be set for {name} resource")
@@ -142,7 +144,7 @@ def _check_forms_agree(resource: Resource) -> None:
     """Check that the older fields `role` and `reservation`, if they are set, agree with the stack in `reservations`.
 
     The older fields must not be set if the stack has several levels. With a single level, both forms must name the same
-    role. If that level is dynamic, they must also have the same principal and the same labels.
+    role. If that level is a dynamic reservation, both forms must also have the same principal and the same labels.
     """
     stack, role, reservation = resource.reservations, resource.role, resource.reservation
     if len(stack) > 1:
@@ -182,7 +184,7 @@ def _check_forms_agree(resource: Resource) -> None:
             f"Invalid resource format: 'Resource.reservation.principal' field with '{reservation.principal or ''}'"
             f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
-    # Compare the labels of the two forms as text.
+    # Compare the labels of the older form and the newer form as text.
     old_form = format_labels(reservation.labels) if reservation.labels else "{}"
     new_form = format_labels(single.labels) if single.labels else "{}"
     if old_form != new_form:
