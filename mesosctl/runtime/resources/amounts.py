@@ -73,12 +73,12 @@ class Ranges:
         # Cut the ranges of `other` out of each range, from left to right. After each cut, `begin` is the start of the
         # part that is still left.
         for begin, end in self.bounds:
-            for low, high in other.bounds:
-                if high < begin or low > end:
+            for cut_begin, cut_end in other.bounds:
+                if cut_end < begin or cut_begin > end:
                     continue
-                if begin < low:
-                    remaining.append((begin, low - 1))
-                begin = high + 1
+                if begin < cut_begin:
+                    remaining.append((begin, cut_begin - 1))
+                begin = cut_end + 1
             if begin <= end:
                 remaining.append((begin, end))
         return Ranges(tuple(remaining))

@@ -143,12 +143,12 @@ def without_volume(kind: ResourceKind) -> ResourceKind:
 def split_resource(resource: Resource) -> tuple[ResourceKind, Amount]:
     """Return the kind and the amount of a valid `Resource` message, whichever form its reservations have."""
     amount: Amount
-    shared = None
+    shared_size = None
     if resource.scalar is not None:
         amount = to_thousandths(resource.scalar.value)
         if resource.shared is not None:
             # A shared volume's size belongs to its kind, and its amount is the number of copies.
-            shared, amount = amount, 1
+            shared_size, amount = amount, 1
     elif resource.ranges is not None:
         amount = Ranges.from_bounds((part.begin, part.end) for part in resource.ranges.range)
     else:
@@ -161,7 +161,7 @@ def split_resource(resource: Resource) -> tuple[ResourceKind, Amount]:
         reservations=_read_reservation_stack(resource),
         disk=resource.disk,
         revocable=resource.revocable is not None,
-        shared=shared,
+        shared=shared_size,
         provider=resource.provider_id.value if resource.provider_id else None,
     )
     return _intern_kind(kind), amount

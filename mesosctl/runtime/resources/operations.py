@@ -90,8 +90,8 @@ def enlarge_to_cover(resources: Resources, held: Resources) -> Resources:
     MOUNT disk is indivisible. If its size differs in `held`, the disk from `held` replaces the disk in `resources`.
     """
     missing = strip_claims(held) - resources
-    resized = {kind for kind, _ in missing.items() if kind.is_indivisible}
-    return resources.filter(lambda kind: kind not in resized) + missing
+    replaced_kinds = {kind for kind, _ in missing.items() if kind.is_indivisible}
+    return resources.filter(lambda kind: kind not in replaced_kinds) + missing
 
 
 def list_conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:

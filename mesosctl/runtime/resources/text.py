@@ -89,8 +89,8 @@ def _parse_resource_list(text: str, default_role: str) -> Iterator[Resource]:
         name, role = parts[0].strip(), default_role
         if "(" in name:
             name, _, rest = name.partition("(")
-            role, closed, _ = rest.partition(")")
-            if not closed or ")" in name:
+            role, closing_parenthesis, _ = rest.partition(")")
+            if not closing_parenthesis or ")" in name:
                 raise ResourcesError(f"Bad value for resources, mismatched parentheses in {token}")
             name, role = name.strip(), role.strip()
 

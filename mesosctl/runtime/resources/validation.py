@@ -185,10 +185,10 @@ def _check_forms_agree(resource: Resource) -> None:
             f" does not match the principal '{single.principal or ''}' in 'Resource.reservations'"
         )
     # Compare the labels of the older form and the newer form as text.
-    old_form = format_labels(reservation.labels) if reservation.labels else "{}"
-    new_form = format_labels(single.labels) if single.labels else "{}"
-    if old_form != new_form:
+    old_text = format_labels(reservation.labels) if reservation.labels else "{}"
+    new_text = format_labels(single.labels) if single.labels else "{}"
+    if old_text != new_text:
         raise ResourcesError(
-            f"Invalid resource format: 'Resource.reservation.labels' field with '{old_form}' does not match the labels"
-            f" '{new_form}' in 'Resource.reservations'"
+            f"Invalid resource format: 'Resource.reservation.labels' field with '{old_text}' does not match the labels"
+            f" '{new_text}' in 'Resource.reservations'"
         )
