@@ -1,7 +1,11 @@
 """Tests the HTTP proxy from the hosts before an operation writes new proxy settings to them.
 
-A wrong password or address would cut every tool on the hosts off from the internet. A `ProxyTrial` is the result of one
-host's test of one proxy address. The "previous" proxy is the proxy that a host uses before the operation.
+A wrong password or address would cut every tool on the hosts off from the internet. So each host first sends a test
+request through each new proxy address, and returns the result as a `ProxyTrial`. The "previous" proxy is the proxy that
+a host uses before the operation.
+
+`context` gives access to the cluster and to the hosts that `--limit` selects. `context.facts` holds what each host has
+reported about itself, including its current proxy settings.
 """
 
 from __future__ import annotations
@@ -32,13 +36,15 @@ def check_changed_proxy_settings(context: ClusterReader, *, command: str = "", a
     the proxy settings.
 
     Raises RefusedError if the new proxy rejects the credentials, or if the new proxy is unreachable while the previous
-    proxy works. The error message tells the operator to add `--accept` to the mesosctl command `command`. Other failed
-    tests are printed as warnings.
+    proxy works. The error message tells the operator how to override the refusal: by adding `--accept` to the mesosctl
+    command that `command` names. Other failed tests are printed as warnings.
     """
     if not context.cluster.proxy.configured:
         return
 
     reached_hosts = list_reached_hosts(context)
+    # The settings change if a host has another proxy address or other credentials than the inventory, or another
+    # `no_proxy` list (the destinations that bypass the proxy).
     previous_proxies = find_previous_proxies(context)
     current_settings = {context.facts[host.name].proxy_files.settings for host in reached_hosts}
     changes_no_proxy = any(proxy_present.has_different_no_proxy(context.cluster, text) for text in current_settings)
@@ -48,11 +54,13 @@ def check_changed_proxy_settings(context: ClusterReader, *, command: str = "", a
     with context.on(*reached_hosts).open_run() as run:
         trials = proxy_trial.gather(run)
 
-    # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list also
-    # changes when a host is removed, and an expired proxy password must not prevent the removal.
+    # If only the `no_proxy` list changes, nothing is refused, because such a change cuts no host off. The list contains
+    # the cluster's hosts, so removing a host changes the list. An expired proxy password must not prevent such a
+    # removal.
     if always or previous_proxies:
         problems = list(_find_unusable_proxies(trials))
         is_unreachable = any(problem.id == UNREACHABLE for problem in problems)
+        # If the new proxy is unreachable, test each previous proxy from the hosts that use it.
         if is_unreachable and not any(
             _is_usable(context.on(*hosts), proxy) for proxy, hosts in previous_proxies.items()
         ):
@@ -71,9 +79,10 @@ def list_reached_hosts(context: ClusterReader) -> list[Host]:
 
 
 def find_previous_proxies(context: ClusterReader) -> dict[Proxy, list[Host]]:
-    """Return the hosts whose proxy address or credentials differ from the inventory's, grouped by their current proxy.
+    """Return the hosts whose proxy will change, grouped by the proxy that they use now.
 
-    A new host has no proxy settings yet, and is listed under an empty `Proxy`.
+    A host is included if its proxy address or credentials differ from the inventory's. A new host has no proxy settings
+    yet, and is listed under an empty `Proxy`.
     """
     declared = _extract_addresses_and_login(context.cluster.proxy)
     previous: dict[Proxy, list[Host]] = {}
@@ -93,7 +102,10 @@ def _extract_addresses_and_login(proxy: Proxy) -> tuple[str, ...]:
 
 
 def _find_unusable_proxies(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
-    """Yield a problem for each proxy that refuses the credentials, or that no host reaches."""
+    """Yield a problem for each proxy address that rejects the credentials, or that is unreachable from all hosts.
+
+    `trials` has the test results by host name.
+    """
     unanswered = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
     answering_proxies = {
         trial.proxy for host_trials in trials.values() for trial in host_trials if trial.result not in unanswered
@@ -116,7 +128,7 @@ def _is_usable(context: ClusterReader, proxy: Proxy) -> bool:
 
 
 def group_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
-    """Yield each distinct finding once, together with the hosts that have it."""
+    """Yield each distinct finding once, together with the names of the hosts that reported the finding."""
     hosts: dict[Finding, list[str]] = {}
     for name, findings in by_host.items():
         for finding in findings:

@@ -1,11 +1,11 @@
 """Stores the next revision of the cluster record on the servers, before any other change is made to the hosts.
 
-The record is what the servers (the hosts of ZooKeeper and the masters) remember about their cluster, such as its list
-of hosts. Operators may run mesosctl on several machines, and learn of each other's changes from the record.
-`tasks/record` decides the record's content.
+The servers are the hosts of ZooKeeper and the masters. They keep a record of their cluster, with the list of its hosts
+and the revoked SSH keys. Several operators may run mesosctl from their own machines, and the record tells each operator
+what the others have changed. `tasks/record` computes the record's content.
 
-A "run" is one pass over a set of hosts. It installs some "components", such as "zookeeper" or "ssh_keys". `facts` has
-what each reachable host has reported about itself, by host name.
+A "run" is one pass over a set of hosts, and installs "components" such as "zookeeper" or "ssh_keys". The parameter
+`facts` holds what each reachable host has reported about itself, by host name.
 """
 
 from __future__ import annotations
@@ -29,10 +29,15 @@ from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, identity, resources_of
 from mesosctl.tasks.record import cache, revision
 
+# A stage is a named phase of a run. The writing of the record is reported under this stage.
 STAGE = Stage("record", "The cluster's record on its servers", components=())
 _IDENTITY_STAGE = replace(STAGE, components=("identity",))
 STEP = Step(_IDENTITY_STAGE, partial(resources_of, _IDENTITY_STAGE))
-"""The only step of a run that has nothing to do except update the record."""
+"""The only step of a run that has nothing to do except update the record.
+
+The step installs the component "identity", because that component makes a run store a new revision (see
+`makes_hosts_members`).
+"""
 
 
 def compute_next_revision(
@@ -40,7 +45,8 @@ def compute_next_revision(
 ) -> Record | None:
     """Return the record as it will be after these components are installed, or None if they do not affect the record.
 
-    The record identifies the author's machine by a random token. With `write`, that token is created if it is missing.
+    The record identifies the author's machine by a random token. With `write`, the token is created on this machine if
+    it does not exist yet.
     """
     if not cluster.record:
         return None
@@ -59,7 +65,7 @@ def compute_next_revision(
 def makes_hosts_members(components: Collection[str]) -> bool:
     """Return whether installing these components makes hosts members of the cluster.
 
-    The component "identity" does so: it writes a file that says which cluster the host belongs to.
+    A host becomes a member through the component "identity", which writes the cluster's identity to a file on the host.
     """
     return "identity" in components
 
@@ -69,11 +75,11 @@ def store_next_revision(
 ) -> Cluster:
     """Store the next revision on all reachable servers, and return the cluster with that revision.
 
-    The revision is also stored on servers that are not part of the run. A dry run, in which `mode.write` is false,
-    stores nothing.
+    The revision is also stored on servers that are not part of the run, and is cached on this machine. A dry run, in
+    which `mode.write` is false, stores nothing.
 
-    Raises MesosctlError if storing fails on every reachable server. The run must stop in that case, because other
-    operators would not learn of its changes, and would undo them.
+    Raises MesosctlError if storing fails on every reachable server. The run must stop in that case. Otherwise other
+    operators would not learn of the run's changes, and would undo those changes.
     """
     servers = [host for host in identity.servers(cluster) if host.name in facts]
     record = compute_next_revision(cluster, facts, components, write=mode.write) if servers else None
@@ -81,6 +87,7 @@ def store_next_revision(
         return cluster
 
     def compute_resources(hosts: Sequence[Host]) -> dict[str, list[Resource]]:
+        """Return the record's files that each host must have or must not have, by host name."""
         return {
             host.name: revision.resources(
                 cluster, record, host, facts[host.name], configures=makes_hosts_members(components)
@@ -93,6 +100,7 @@ def store_next_revision(
     if mode.write and servers_outside_run:
         with run.make_run_on_other_hosts(servers_outside_run) as other_run:
             failures |= _apply_record(other_run, compute_resources(servers_outside_run), mode)
+    # Include the run's hosts that are not servers, so that a former server's copy of the record is deleted.
     failures |= _apply_record(run, compute_resources([cluster.host(host.name) for host in run.alive]), mode)
 
     if mode.write:

@@ -119,8 +119,8 @@ def perform(
 
         has_asked = _ask_operator(plan, context, yes=yes)
 
-        # Note which apps work now, so that the operation fails if one of them stops working. If the operator was asked,
-        # time has passed since the checks, so Marathon is queried again.
+        # Remember which apps work now, so that the operation can fail if it breaks any of those apps. If the operator
+        # was asked, time has passed since the checks, so Marathon is queried again.
         watch_apps = dependents.note_working(afresh=has_asked)
 
         assert lock
@@ -141,8 +141,8 @@ def check_only(
     """Plan and check an operation without applying it. This is for Ansible, whose own tasks then make the changes.
 
     This function surveys all hosts of the cluster, locks no host, and makes no dry run. The given `preconditions` are
-    checked before the operation's own preconditions. With `download`, the inventory's tarballs are downloaded, so that
-    the safety checks can inspect them.
+    checked before the operation's own preconditions. With `download`, the software tarballs that the inventory names
+    are downloaded, so that the safety checks can inspect them.
 
     The body of the `with` statement can make further checks over the survey's SSH connections. After the body, a
     warning is printed for each refusal that `--accept` has overridden. Raises RefusedError or another MesosctlError.
@@ -155,8 +155,8 @@ def check_only(
         dependents = _check_plan(operation, plan, context, download=download)
         _announce_members(operation, plan, context)
 
-        # The survey keeps the latest result of the safety checks, together with the cluster and facts that they
-        # examined.
+        # `verdict` is the latest result of the safety checks. `verdict.survey` holds the cluster and the facts that the
+        # checks examined.
         assert context.survey.verdict, "the operation has no steps that a safety check protects"
         yield Checked(context=context, surveyed_run=context.survey.verdict.survey)
 
@@ -172,9 +172,13 @@ def check_only(
 def _prepare_context(
     operation: Operation[P, R], context: ClusterReader, *, shows_preview: bool, defers_downloads: bool
 ) -> ClusterReader:
-    """Return the command's context with the operation's settings and an empty survey."""
-    # The `waived` refusals never stop this operation, even without --accept. The other refusals tell the operator to
-    # add --accept to `command`.
+    """Return a copy of the command's context, with the operation's settings and an empty survey.
+
+    `shows_preview` says whether the operator will see a dry run. With `defers_downloads`, tarballs are downloaded only
+    when the plan is applied.
+    """
+    # The refusals in `waived` never stop this operation, even without --accept. The message of any other refusal tells
+    # the operator to run `command` with --accept. The "vault" holds a secured cluster's certificates and passwords.
     return replace(
         context,
         action=operation.action,
@@ -188,10 +192,11 @@ def _prepare_context(
 
 @contextmanager
 def _lock_and_audit(context: ClusterReader, hosts: Sequence[Host], change_log: ChangeLog) -> Iterator[ClusterLock]:
-    """Lock the cluster on this machine, and begin an audit record.
+    """Lock the cluster on this machine, and begin an entry in the audit log.
 
     Each host is locked later, by the first program that runs on the host. Even if the body of the `with` statement
-    raises, this function completes the audit record, unlocks the hosts, and then unlocks this machine.
+    raises, this function completes the entry, unlocks the hosts, and then unlocks this machine. The entry gets the
+    reports that the operation has added to `change_log`.
     """
     cluster, started = context.cluster, time.monotonic()
     audit_record = Report(run_id=new_run_id(), cluster=cluster.name, action=context.action)
@@ -227,16 +232,18 @@ def _survey_hosts(
 ) -> None:
     """Gather the facts of `hosts`. If `lock` is given, lock these hosts in the same round trip.
 
-    The cluster's other servers are asked too, because they keep the cluster record, but they are not locked.
+    The cluster's other servers are asked too, because they keep the cluster record. Those servers are not locked.
     """
     cluster = context.cluster
 
-    # Only a new cluster may get newly generated secrets, or the newest edition of the default settings. Any one host
-    # could reveal that the cluster already exists, so in these two cases all hosts are asked.
+    # Two things are right only for a new cluster: generating its secrets, and giving it the newest set of default
+    # settings (the newest "edition"). Any host could reveal that the cluster already exists, so all hosts are asked
+    # before either decision.
     creates_secrets = cluster.vault and not authority.has_secrets(cluster)
     may_be_new = creates_secrets or edition_choice.is_undecided(cluster)
     other_hosts_to_ask = [host for host in cluster.hosts if may_be_new or host.is_server]
 
+    # The operation may declare some hosts as lost, which means that they must not be contacted.
     lost_hosts = operation.list_lost_hosts()
     context.gather_facts(hosts, [host for host in other_hosts_to_ask if host.name not in lost_hosts], lock=lock)
 
@@ -251,8 +258,9 @@ def _resolve_cluster(operation: Operation[P, R], context: ClusterReader) -> Clus
     # Update this machine's copy of the cluster record.
     cache.refresh_from_servers(context.cluster, context.facts)
 
-    # List the default settings that these hosts cannot have, but only while some host has no services enabled yet.
-    # Later, only `mesosctl check` and `mesosctl validate` print this list.
+    # `left_out` lists the default settings that are not applied because the cluster cannot support them. Print that
+    # list only while a host is new, which means that the host has no enabled services yet. Later, only `mesosctl check`
+    # and `mesosctl validate` print the list.
     has_new_hosts = not all(facts.enabled for facts in context.facts.values())
     if operation.shows_left_out and has_new_hosts:
         for note in origins.describe_left_out(context.cluster.origins.left_out):
@@ -290,8 +298,9 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
 
         tarball.ensure_declared(context.cluster)
 
-    # Run the safety checks of the planned steps, which are the same for every operation (`workflow.check_and_prepare`).
-    # A change that `configures` writes the services' configuration, so its effect on the agents is checked too.
+    # Run the safety checks of the planned steps. These checks are the same for every operation (see
+    # `workflow.check_and_prepare`). `change.configures` is true if the run writes the configuration of ZooKeeper, Mesos
+    # and Marathon. The effect of that configuration on the agents is checked too.
     for change in plan.changes:
         change.check()
         if change.configures:
@@ -307,8 +316,9 @@ def _check_plan(operation: Operation[P, R], plan: P, context: ClusterReader, *, 
 
 
 def _test_proxy(plan: Plan) -> None:
-    """Test new proxy settings only once for the whole plan, because attempts with a wrong password may lock the
-    account.
+    """Test the plan's new proxy settings, if there are any.
+
+    The test is made only once for the whole plan, because repeated attempts with a wrong password may lock the account.
     """
     for change in plan.changes:
         if change.sets_proxy:
@@ -319,9 +329,7 @@ def _test_proxy(plan: Plan) -> None:
 def _show_plan(
     operation: Operation[P, R], plan: P, context: ClusterReader, dependents: Dependents, show: Callable[[P], None]
 ) -> P:
-    """Add a dry run to the plan, show the plan, and warn of each overridden refusal. Return the plan with its dry
-    run.
-    """
+    """Add a dry run to the plan, show the plan, and return it. Also warn of each overridden refusal."""
     if plan.pending:
         _announce_members(operation, plan, context)
         plan = operation.preview(plan, context)
@@ -361,8 +369,8 @@ def _ask_operator(plan: Plan, context: ClusterReader, *, yes: bool) -> bool:
 
 def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> R:
     """Carry out the plan. Before each run, the safety checks are repeated with the hosts' current facts."""
-    # The operator has accepted a refusal for the hosts and apps that the plan named. If the same refusal now arises for
-    # another host or app, it must stop the operation.
+    # The operator's --accept covers only the hosts and apps that were shown with the plan. If a refusal with the same
+    # id now arises for another host or app, that refusal must stop the operation.
     context = replace(context, accepted=context.accepted.as_announced())
 
     try:
@@ -386,9 +394,9 @@ def _apply_plan(operation: Operation[P, R], plan: P, context: ClusterWriter) -> 
 def _store_cluster_locally(context: ClusterWriter) -> None:
     """Store on this machine what later commands need to know about the cluster.
 
-    That is what was learned from the hosts, and for a new cluster its name and its edition of the default settings. The
-    last two are written into the inventory. This is done only after a change, so that a refused operation leaves no
-    trace.
+    The details that were learned from the hosts are cached. For a new cluster, its name and its edition of the default
+    settings are also written into the inventory. This function is called only after a change, so that a refused
+    operation leaves no trace.
     """
     cluster = context.change_log.edited_cluster or context.cluster
     try:
@@ -403,7 +411,7 @@ def _store_cluster_locally(context: ClusterWriter) -> None:
 
 
 def _confirm_outcome(plan: Plan, outcome: Outcome, context: ClusterWriter, dependents: Dependents) -> None:
-    """Wait until the apps that worked before the operation work again, and raise MesosctlError if they do not.
+    """Wait until the apps that worked before the operation work again, or else raise MesosctlError.
 
     Also prepare the command's final warnings. Does nothing after a failure or Ctrl-C.
     """
@@ -451,8 +459,8 @@ def _announce_members(operation: Operation[P, R], plan: Plan, context: ClusterRe
 
 
 def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
-    """Warn of each refusal that `--accept` has overridden, and of everything that apps will lose, without
-    duplicates.
+    """Warn of each refusal that `--accept` has overridden, and of everything that apps will lose. Each warning is
+    printed once.
     """
     losses = [*map(str, context.accepted.problems), *dependents.losses]
     for loss in dict.fromkeys(losses):
@@ -462,7 +470,8 @@ def _warn_of_losses(context: ClusterReader, dependents: Dependents) -> None:
 def _warn_of_unmatched_ids(context: ClusterReader) -> None:
     """Warn of each id given to `--accept` that has matched no refusal.
 
-    This is only known when the operation ends, because any of its runs could still raise a refusal with that id.
+    Call this function only when the operation ends, because until then any run could still raise a refusal with that
+    id.
     """
     for id in context.accepted.unmatched:
         context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
@@ -478,8 +487,8 @@ def _record_new_certificate_expiries(plan: Plan) -> None:
         if not change.configures:
             continue
         for host in change.context.limit.hosts:
-            # Connections record an expiry under the host's address. Clear that entry, which describes the old
-            # certificate.
+            # An expiry date can be recorded under the host's address, as connections do, or under the host's name.
+            # Clear the entry under the address, because that entry describes the old certificate.
             certificate_ends.record_expiries(host.address, ())
             certificate_ends.record_expiries(
                 host.name, certificate_expiry.list_declared_expiries(change.context.cluster, host)

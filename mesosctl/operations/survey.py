@@ -23,14 +23,13 @@ class Survey:
     """What one operation knows about its hosts. All parts of the operation share this object.
 
     While the survey is current, later runs use its facts and its connections instead of asking the hosts again. The
-    survey expires:
-
-    - after a run that could write, and after a change through an API or on the machine where mesosctl runs;
-    - after the operator has been asked to confirm, because the answer may have taken a long time;
-    - after Ctrl-C, which cuts the connections.
+    survey expires after anything that may have changed a host: a run that could write, a change through an API, or a
+    change to mesosctl's local files. It also expires after the operator has been asked to confirm, because the answer
+    may have taken a long time, and after Ctrl-C, which cuts the connections.
 
     The next run then connects again, and gathers new facts for its safety checks. Expiry does not clear the fields
-    `facts` and `unreachable`, which go on describing the hosts as they were before the operation changed them.
+    `facts` and `unreachable`. Those fields keep describing the hosts as they were before the operation changed
+    anything.
     """
 
     facts: dict[str, Facts] = field(default_factory=dict)
@@ -62,6 +61,7 @@ class Survey:
         """Let later runs on the `resolved` cluster share the connections that were opened for the `unresolved` cluster.
 
         `resolved` is the same cluster, completed with details from the survey's facts, such as the hosts' addresses.
+        The two objects are not equal, so `transport_for` would otherwise take `resolved` for another cluster.
         """
         if self._run and self._run.cluster == unresolved:
             self._run.cluster = resolved
@@ -76,8 +76,9 @@ class Survey:
         return self._run.transport if self._run and not self._run.report.interrupted else None
 
     def share_with(self, run: Run) -> None:
-        """Give `run` the survey's facts and open connections. `run` must have been created with the survey's
-        transport.
+        """Give `run` the survey's facts and open connections.
+
+        `run` must have been created with the survey's transport.
         """
         assert self._run
         run.follow(self._run)

@@ -44,16 +44,18 @@ class Inputs:
     """What `run_steps` needs to know about the operation that calls it. A `ClusterReader` fills in these fields."""
 
     survey: Survey
-    """The cached facts of the hosts. The cache expires after the operator has confirmed the plan, and after each
-    change.
+    """The cached facts of the hosts.
+
+    The cache expires after the operator has confirmed the plan, and after each change.
     """
     accepted: Accepted
     """The failed safety checks that the operator has overridden with `--accept`."""
     bundle: BundleSource | None
     """The offline bundle to install from, if there is one."""
     defers_downloads: bool
-    """Whether a dry run skips downloading tarballs, because the plan may never be applied. A real run downloads
-    them.
+    """Whether a dry run skips downloading tarballs, because the plan may never be applied.
+
+    A real run always downloads the tarballs.
     """
     makes_ssh_keys: bool
     """Whether missing SSH keys are generated. False if the operation has already chosen the keys to install."""
@@ -80,8 +82,8 @@ def run_steps(run: ApplyingRun, steps: Sequence[Step], mode: Mode, inputs: Input
         cluster, facts = check_and_prepare(run, steps, mode, inputs)
 
         # The hosts of ZooKeeper and the masters keep a record of the cluster's hosts and settings. Update that record
-        # before any other change. Even if this run is interrupted, a colleague with an older inventory then learns of
-        # the changes, and does not undo them by accident.
+        # before any other change. A colleague with an older inventory then learns of the changes even if this run is
+        # interrupted, and does not undo the changes by accident.
         cluster = record.store_next_revision(run, cluster, facts, _list_installed_components(steps, mode), mode)
 
         if inputs.bundle and not mode.revert:
@@ -112,13 +114,14 @@ def check_and_prepare(
     if components:
         _fetch_tarballs(run.cluster, inputs.bundle, download=mode.write or not inputs.defers_downloads)
 
-        # A change to one host can endanger ZooKeeper or the masters, so the checks also see servers outside --limit.
+        # "Servers" are the hosts of ZooKeeper, the masters and Marathon. A change to one server can endanger the
+        # others, so the checks also see the servers outside --limit.
         outside_run = survey.facts.keys() - run.report.hosts
         other_servers = [host for host in run.cluster.hosts if host.is_server and host.name in outside_run]
 
     # `check_run` selects the checks that protect these steps, and gathers new facts if the cached facts have expired.
-    # Its result is cached, and reused while the facts are the same. But the checks also inspect the tarballs, so the
-    # cached result is outdated if tarballs were downloaded just now.
+    # `survey.verdict` caches the result, and `check_run` reuses that `earlier` result while the facts are the same. But
+    # the checks also inspect the tarballs, so the earlier result is outdated if tarballs were downloaded just now.
     has_new_tarballs = mode.write and inputs.defers_downloads
     survey.verdict = gate.check_run(
         run,
@@ -143,7 +146,8 @@ def run_stages(run: ApplyingRun, steps: Sequence[Step], mode: Mode, *, cluster: 
     A step begins when all hosts have finished the previous step. A host that fails takes no further step, and the other
     hosts continue. `cluster` is the run's cluster plus the keys and software for these steps.
     """
-    # The mask hides secrets in diffs and messages, so it must know the new keys and passwords too.
+    # `run.mask` hides secrets in diffs and messages. If the cluster has got new SSH keys or a new vault (its
+    # certificates and passwords), the mask must hide those too.
     if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
 
@@ -163,9 +167,9 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
     # ZooKeeper server.
     active_hooks = [hook(run, steps, mode) for hook in hooks.HOOKS]
 
-    # If the cluster is running, new services are started at once. Otherwise `mesosctl start-cluster` starts them later.
-    # Decide this before any change: a lone master exits while ZooKeeper is down, so the cluster might look stopped
-    # later.
+    # On a running cluster, new services are started at once. Otherwise `mesosctl start-cluster` starts them later. The
+    # cluster counts as running if a master runs. Decide this before any change, because a single master exits while
+    # ZooKeeper restarts, and the cluster would then look stopped.
     is_running = any(MASTER in facts.running for facts in run.facts.values())
     steps = [
         replace(step, resources=partial(_resources_for_host, step, start_new_services=is_running)) for step in steps
@@ -178,6 +182,7 @@ def _run_stages_forwards(run: ApplyingRun, steps: Sequence[Step], mode: Mode, cl
 
     for position, step in enumerate(steps):
         for hook in active_hooks:
+            # A hook returns the cluster for the following stages, or None if the hook has failed.
             prepared = hook.before(step.stage, cluster)
             if not prepared:  # the hook could not do its work, so the remaining stages are not safe
                 return
@@ -199,9 +204,9 @@ def _apply_stage(
 ) -> None:
     """Compute each host's resources for a step, and apply them.
 
-    `ApplyingRun.apply` does the work on the hosts, and `StageRun` decides the order. It changes all hosts at once, or
-    one host (the canary) before the others. Or it restarts one host at a time, so that ZooKeeper and the masters keep
-    their quorum.
+    `ApplyingRun.apply` does the work on the hosts, and `StageRun` chooses one of three orders. All hosts may be changed
+    at once. One host (the canary) may be changed before the others. Or the hosts may be restarted one at a time, so
+    that ZooKeeper and the masters keep their quorum.
     """
     stage = step.stage
     resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
@@ -215,8 +220,9 @@ def _resources_for_host(
 ) -> list[Resource]:
     """Return a host's resources for a step, adjusted in two ways.
 
-    Installing a package may remove the other packages whose removal the safety checks have permitted. With
-    `start_new_services`, a service that mesosctl has never started on this host is started.
+    First, installing a package can force the removal of conflicting packages. The removals that the safety checks have
+    foreseen and permitted are marked as allowed. Second, with `start_new_services`, a service is started if mesosctl
+    has never started it on this host.
     """
     resources: list[Resource] = []
     for resource in package_removals.allow_predicted_removals(step.resources(cluster, host, facts), facts):
@@ -228,9 +234,7 @@ def _resources_for_host(
 
 
 def _list_installed_components(steps: Sequence[Step], mode: Mode) -> set[str]:
-    """Return the components that the steps install or configure. Components that are only started or removed are left
-    out.
-    """
+    """Return the components that the steps install or configure, rather than only start or remove."""
     if mode.revert:
         return set()
     return {name for step in steps if step.effect is tasks.Effect.INSTALL for name in step.stage.components}

@@ -1,11 +1,13 @@
 """Helpers for operations that change which agents may register with the masters of a secured cluster.
 
-Each master has a "logins" file that lists the credentials which it accepts. The file must be updated when an agent is
-added or removed.
+Each master has a "logins" file that lists the accepted credentials. The file must be updated when an agent is added or
+removed.
 
-Older versions of mesosctl gave all agents one shared credential, and their masters do not read a logins file
-(`shared_login.accepts_per_agent_credentials` is false for them). After an upgrade from such a version, the file is
-updated once more, to stop accepting the shared credential.
+Older versions of mesosctl gave all agents one shared credential. A master that such a version has installed reads no
+logins file, and `shared_login.accepts_per_agent_credentials` is false for that master. At the end of an upgrade from
+such a version, the file is updated once more, so that the masters stop accepting the shared credential.
+
+`facts` is what a host has reported about itself. `context.facts` has an entry for each host that was reached.
 """
 
 from __future__ import annotations
@@ -41,8 +43,8 @@ def make_logins_step(cluster: Cluster) -> Step:
 def find_masters_to_update(context: ClusterReader) -> list[Host]:
     """Return the masters outside `--limit` whose logins file must be updated too.
 
-    If a selected agent is about to get its first credential, a master with the old file would refuse that agent. If no
-    selected agent gets its first credential, the result is empty.
+    The update is needed only if a selected agent is about to get its first credential, because a master with the old
+    file would refuse that agent. Otherwise the result is empty.
     """
     cluster, facts = context.cluster, context.facts
     selected = {host.name for host in context.limit.hosts}
@@ -89,8 +91,9 @@ class RevokedSecrets:
     certificate: bool
     """Whether the host's certificate is revoked, which needs a Mesos that supports logins files."""
     needs_rotation: bool
-    """Whether the host knew secrets that other hosts use too. Only `mesosctl secure --rotate` invalidates such
-    secrets.
+    """Whether the host knew secrets that other hosts use too.
+
+    Only `mesosctl secure --rotate` invalidates such secrets.
     """
 
 
@@ -100,7 +103,7 @@ def find_revoked_secrets(cluster: Cluster, host: Host) -> RevokedSecrets | None:
     Returns None if the cluster is not secured, or if the host has no certificate.
     """
     # The vault holds the cluster's certificates and passwords. `vault.was_never_server` is true for a host that has
-    # never been given any secrets except its own agent's.
+    # only ever been an agent. Such a host was given no secrets except its own.
     vault = cluster.vault
     if not (vault and vault.find_certificate(host.name)):
         return None

@@ -1,11 +1,11 @@
 """Decides which SSH host keys to trust, for `mesosctl hosts trust` and for an interactive `mesosctl bootstrap`.
 
 `plan_trust` asks the SSH servers of the hosts and their bastions for their keys, and returns a `TrustPlan` with a
-verdict on each key. The caller lets the operator confirm the new fingerprints. Applying the plan then stores the keys
-in the cluster's own known_hosts file. A key is "pinned" if the inventory lists it under `host_keys`.
+decision on each key. The caller lets the operator confirm the new fingerprints. Applying the plan then stores the keys
+in the cluster's own known_hosts file. A key is "pinned" if the inventory lists the key under `host_keys`.
 
-Other commands that change something subclass `Operation`. This one cannot, because every `Operation` begins by logging
-in to the hosts, and a login needs a host key that is already trusted.
+Most commands that change something are subclasses of `Operation`, which begins by logging in to the hosts. This module
+cannot use `Operation`, because a login needs a host key that is already trusted.
 """
 
 from __future__ import annotations
@@ -68,14 +68,12 @@ class TrustPlan:
 
     @property
     def added(self) -> list[KeyDecision]:
-        """The decisions for new and replaced keys, which no known_hosts file on this machine has yet."""
+        """The decisions for new and replaced keys. No known_hosts file on this machine has these keys yet."""
         return self._select_decisions(KeyVerdict.NEW, KeyVerdict.REPLACED)
 
     @property
     def unconfirmed(self) -> list[KeyDecision]:
-        """The decisions that the operator must still confirm, by checking the fingerprints, before the plan is
-        applied.
-        """
+        """The decisions whose fingerprints the operator must still check and confirm before the plan is applied."""
         return [decision for decision in self.added if not decision.is_expected]
 
     @property
@@ -118,6 +116,7 @@ def plan_trust(
                 f"--replace: the key of {server.host} is pinned in the inventory", fix="correct host_keys there"
             )
 
+    # The servers whose key is missing from the cluster's own known_hosts.
     unstored_hosts = {server.host for server in select_unstored(cluster, scans)}
     decisions = []
     for server in scans:
@@ -136,13 +135,14 @@ def find_hosts_without_keys(cluster: DeclaredCluster, selected: Sequence[Host]) 
     """Return the hosts that a command for the `selected` hosts would contact, but whose keys are not stored yet.
 
     Besides the selected hosts, a command always contacts the hosts of ZooKeeper and the masters. The imported function
-    `servers` returns those hosts.
+    `servers` returns those hosts; its name does not refer to SSH servers.
     """
     contacted = {host.name for host in (*selected, *servers(cluster))}
     return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
 
 
 def _choose_verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyVerdict:
+    """Decide what to do with a server's key. `is_stored` says whether the cluster's own known_hosts has the key."""
     match server.state:
         case State.UNREACHABLE:
             return KeyVerdict.UNREACHABLE
@@ -171,8 +171,9 @@ def _parse_replace_option(values: Iterable[str], scans: Sequence[HostKeyScan]) -
 
 
 def _expand_host_range(word: str) -> list[str]:
-    """Return the host names in a range. Both the inventory's form `h[1:3]` and the messages' form `h1-h3` are
-    accepted.
+    """Return the host names in a range, which may be written as `h[1:3]` or as `h1-h3`.
+
+    The inventory uses the first form, and mesosctl's messages use the second.
     """
     # Rewrite `h1-h3` as `h[1:3]`. Both ends must have the same text around their numbers.
     if ends := re.fullmatch(r"(?P<head>.*?)(?P<first>\d+)(?P<tail>\D*)-(?P=head)(?P<last>\d+)(?P=tail)", word):
@@ -184,7 +185,7 @@ def _expand_host_range(word: str) -> list[str]:
 
 
 def _parse_expect_option(expect: Iterable[str]) -> Mapping[str, set[str]]:
-    """Return the fingerprints that the values of --expect give for each host. Raises UsageError for a malformed one."""
+    """Return the expected fingerprints by host name. Raises UsageError if a value of --expect is malformed."""
     fingerprints: dict[str, set[str]] = {}
     for text in expect:
         name, _, fingerprint = text.partition("=")

@@ -4,10 +4,10 @@ A cluster has two kinds of keys. mesosctl logs in to the hosts with an "operator
 mesosctl has its own operator key. The "node key" is installed on the masters, and is the same for all operators.
 
 To avoid locking anybody out, a new key is first "staged": it is installed next to the old key and tested by logging in.
-Only then is the new key "adopted", and the old key removed.
+Only then is the new key "adopted" for normal use, and the old key removed.
 
-`key_files` manages the key files on this machine. Planning must not create keys, so a plan shows
-`key_files.PLACEHOLDER_KEYS` in place of the new keys.
+Each operation has a `plan` method, which changes nothing, and an `apply` method. `plan` must not even create key files
+on this machine, so a plan shows `key_files.PLACEHOLDER_KEYS` in place of the new keys.
 """
 
 from __future__ import annotations
@@ -37,21 +37,22 @@ from mesosctl.tasks.ssh.keys import build_operator_key_cleanup, build_own_resour
 ACCESS = tasks.get_stage("access")
 """The stage of the installation that sets up SSH access. Each `Step` below runs it with different resources."""
 NO_CREDENTIALS_CAUSES = ("authentication", "passphrase")
-"""The causes of a failed login which mean that no usable key or password was available."""
+"""The causes of a failed login that mean "no usable key or password was available"."""
 
 Resources = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 """A function that returns the resources (files, blocks of lines, commands) that a host must have."""
 
 
 def _install_keys_and_purge_revoked(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the resources that install the keys for root and the login user, and delete revoked keys in all
-    accounts.
+    """Return the resources that install the cluster's keys, and delete revoked keys from all accounts.
+
+    The keys are installed for root, and for the account that mesosctl logs in to.
     """
     return [*build_own_resources(cluster, host, facts), *accounts.build_revoked_key_removal(cluster, is_thorough=True)]
 
 
 def _without_colleagues(resources: Resources) -> Resources:
-    """Wrap a resource function so that it does not install the keys of other operators.
+    """Wrap a resource function so that it does not install the keys of other operators ("colleagues").
 
     mesosctl normally copies the other operators' keys from the hosts of ZooKeeper and the masters to the remaining
     hosts. A command that takes access away must not spread keys in that way.
@@ -77,21 +78,24 @@ def _purge_revoked_only(cluster: Cluster, host: Host, facts: Facts) -> list[Reso
 
 
 PUSH_STEPS = [Step(ACCESS, _install_keys_and_purge_revoked)]
+"""The steps that install the keys, including the other operators' keys, and delete revoked keys."""
 REPLACEMENT_STEPS = [Step(ACCESS, _without_colleagues(_install_keys_and_purge_revoked))]
+"""Like `PUSH_STEPS`, but without installing the other operators' keys."""
 TRIAL_STEPS = [Step(ACCESS, _without_colleagues(build_own_resources))]
 """The steps that install staged keys for a test login.
 
-These steps touch only root and the login user. Otherwise an unwritable file in another account would stop the rotation,
-and the old keys would stay in use.
+These steps touch only root and the account that mesosctl logs in to. If they touched all accounts, one unwritable file
+in another account would stop the rotation, and the old keys would stay in use.
 """
 REMOVAL_STEPS = [Step(ACCESS, _purge_revoked_only)]
+"""The steps that only delete revoked keys."""
 
 
 class PushKeys(Operation[Plan, Outcome]):
     """Installs the cluster's keys on the hosts, and creates the keys first if they do not exist.
 
-    If this machine's operator key has been revoked, or was copied from another machine by `mesosctl state import`, this
-    machine gets a new operator key.
+    This machine gets a new operator key if its current key has been revoked, or was copied from another machine by
+    `mesosctl state import`.
     """
 
     action = "keys push"
@@ -132,7 +136,7 @@ class RotatedKeys(Outcome):
 
 
 class RotateKeys(Operation[Plan, RotatedKeys]):
-    """Installs new keys next to the old ones, tries them on every host, and only then removes the old ones."""
+    """Installs new keys next to the old keys, tests a login to every host, and only then removes the old keys."""
 
     action = "keys rotate"
 
@@ -151,8 +155,8 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         return _plan_key_change(context, replace(key_files.PLACEHOLDER_KEYS, replaced=replaced), REPLACEMENT_STEPS)
 
     def impact(self, plan: Plan, context: ClusterReader) -> Impact:
-        # Skip the usual final check that the apps still work. Marathon cannot be asked afterwards, because the SSH
-        # login to its hosts changes.
+        # Skip the usual final check that the apps still work. That check asks Marathon through SSH, and this operation
+        # changes the key for that SSH login. The two revoking operations below skip the check too.
         return Impact(checks_apps_afterwards=False)
 
     def apply(self, plan: Plan, context: ClusterWriter) -> RotatedKeys:
@@ -201,7 +205,8 @@ def _report_key_locations(context: ClusterReader, keys_after_revocation: Keys, k
     hosts_by_location: dict[str, list[str]] = {}
     reached = [host for host in context.limit.hosts if host.name in context.facts]
     for occurrence in revocation.search_hosts(context.on(*reached), keys_after_revocation).places:
-        # mesosctl writes only between its own marker lines in authorized_keys. Such a section is called a "block".
+        # mesosctl writes only between its own marker lines in authorized_keys, and the message calls such a section a
+        # "block". The note points out a key outside the blocks, because mesosctl does not delete a key there.
         if occurrence.key == key:
             outside = ", outside mesosctl's blocks" if occurrence.section is Section.OUTSIDE else ""
             hosts_by_location.setdefault(f"{occurrence.file}{outside}, for {occurrence.account}", []).append(
@@ -274,7 +279,7 @@ def find_locked_out_hosts(context: ClusterReader) -> frozenset[str]:
 
 
 def _plan_key_change(context: ClusterReader, keys: Keys, steps: Sequence[Step]) -> Plan:
-    """Return the plan for applying `steps` with these keys. The plan includes diffs.
+    """Return the plan for applying `steps` with these keys. The plan shows diffs, and asks for no confirmation.
 
     The plan always counts as a change, because this machine's key files may have to change even if no host changes.
     """
@@ -298,7 +303,10 @@ def _install_and_try(context: ClusterWriter, keys: Keys) -> Report:
 
 
 def _revoke_and_confirm(context: ClusterWriter, keys: Keys, steps: Sequence[Step]) -> Report:
-    """Apply the steps, and then mark each host that still accepts a revoked key as failed in the report."""
+    """Apply the steps, and then check that the revocation has worked.
+
+    A host that still accepts a revoked key is marked as failed in the returned report.
+    """
     report = _install(context, keys, steps, release_locks=True)
     revocation.confirm_revocation(context, keys, report)
     return report

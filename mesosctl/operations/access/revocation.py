@@ -34,8 +34,8 @@ def search_hosts(context: ClusterReader, new_keys: Keys) -> KeySearch:
 def confirm_revocation(context: ClusterReader, new_keys: Keys, report: Report) -> None:
     """Search the hosts for revoked keys, and add a failure to `report` for each host that may still accept such a key.
 
-    A host also fails if some of its accounts could not be searched, or if it belongs to the cluster but is missing from
-    the inventory.
+    A host also fails if some of its accounts could not be searched. So does a host that belongs to the cluster but is
+    missing from the inventory, because that host was not contacted.
     """
     if report.interrupted:
         return
@@ -56,7 +56,8 @@ def confirm_revocation(context: ClusterReader, new_keys: Keys, report: Report) -
         else:
             report.hosts[name].failure = key_search.failures.get(name)
 
-    # On these hosts, sshd also gets keys from an AuthorizedKeysCommand. Such keys cannot be searched.
+    # On these hosts, sshd also gets keys from an AuthorizedKeysCommand. mesosctl cannot search the keys that the
+    # command supplies, so the operator is asked to check them.
     for name, command in key_search.commands.items():
         report.hosts[name].notes.append(f"sshd also gets keys from {command}; check that it has no revoked one")
     _report_skipped_hosts(context, report)
@@ -85,10 +86,11 @@ def _make_unsearched_failure(accounts: Sequence[str]) -> HostFailure:
 
 
 def _report_skipped_hosts(context: ClusterReader, report: Report) -> None:
-    """Report the hosts that were not contacted, on which the revoked keys therefore still work.
+    """Report the hosts that were not contacted, and therefore still accept the revoked keys.
 
-    If --limit excludes some hosts, only print a warning, because the operator chose to skip them. Otherwise, add a
-    failure for each host that belongs to the cluster but is missing from the inventory, which must be outdated.
+    If --limit excludes some hosts, only print a warning, because the operator chose to skip them. Otherwise, compare
+    the inventory with the list of members that the cluster itself keeps. A member that the inventory lacks is reported
+    as failed, because the operator's inventory is then outdated.
     """
     if not context.selects_all_hosts:
         left_out = [host.name for host in context.cluster.hosts if host.name not in report.hosts]

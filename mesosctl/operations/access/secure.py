@@ -1,14 +1,15 @@
 """The operation behind `mesosctl secure`, which turns on passwords and TLS. `--rotate` replaces the secrets.
 
-Securing a running cluster takes two bootstraps. A bootstrap applies the inventory to all hosts. The first has `secure:
-moving` in the inventory: the servers accept both secure and plain connections, and all clients switch to TLS and
-passwords. The second has `secure: true`: the servers refuse plain connections. Both values are written to the
-inventory, so an interrupted command can be run again.
+To "bootstrap" is to apply the inventory to all hosts. Securing a running cluster takes two bootstraps. For the first
+bootstrap, the command writes `secure: moving` into the inventory. The servers then accept both secure and plain
+connections, and all clients switch to TLS and passwords. For the second bootstrap, the command writes `secure: true`,
+and the servers refuse plain connections. Because the inventory shows the progress, an interrupted command can be run
+again.
 
 A rotation replaces the certificate authority (CA) and the passwords in three steps, with a bootstrap after each step.
-Its progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
-passwords is a "generation". During a rotation the vault has the old and the new generation, and the generation in use
-comes first.
+The progress is stored in the "vault", the file with the cluster's secrets (see `security/vault.py`). A CA with its
+passwords is a "generation". During a rotation, `Vault.generations` lists the old and the new generation, and the
+generation in use comes first.
 """
 
 from __future__ import annotations
@@ -38,10 +39,10 @@ from mesosctl.tasks.safety_checks import authority
 
 RUN_AGAIN_ADVICE = "then run this again: it continues where it stopped"
 FRAMEWORK_AUTHENTICATION_CHECK = "framework-authentication"
-"""The id of the safety check that refuses to lock out frameworks which have no credentials.
+"""The id of the safety check that refuses to lock out Mesos frameworks without credentials.
 
-This operation skips that check, because the check cannot see which frameworks have been given credentials. Instead,
-`_require_credentials` asks the master before passwords become mandatory.
+This operation skips that check with `context.accepting`, because the check cannot see which frameworks have been given
+credentials. Instead, `_require_credentials` asks the master before passwords become mandatory.
 """
 
 
@@ -86,8 +87,9 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
         self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
         self._pause = pause
 
-        # The safety check LOST_AUTHORITY refuses to switch to certificates from a CA that HTTPS clients do not trust
-        # yet. A rotation with `pause` stops before that switch, so the check is skipped.
+        # `accepts` lists the ids of safety checks to skip. The check LOST_AUTHORITY refuses a switch to a new CA,
+        # because existing HTTPS clients do not trust that CA yet. A rotation with `pause` stops before the switch, so
+        # that check does not apply.
         self.accepts = [LOST_AUTHORITY] if pause else []
         # The command whose `--accept` option the error messages recommend.
         self.accepts_with = "secure --rotate" if rotate else "secure"
@@ -123,16 +125,17 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
                 "turn on only passwords, with mesos.authentication",
             )
 
+        # Plan with an edited copy of the inventory. The file itself is only written by `apply`.
         secured = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True))
         plan = plan_steps(secured, steps, f"Secure the cluster {cluster.name}?")
         plan = replace(plan, changes_this_machine=True)
         return SecurePlan(**plan.fields(), is_running=is_running)
 
     def preview(self, plan: SecurePlan, context: ClusterReader) -> SecurePlan:
-        """Make a dry run of the plan. Unless this is a plain bootstrap, raise an error if the dry run fails on any
-        host.
+        """Make a dry run of the plan.
 
-        For a rotation, the dry run is only a test, and is not added to the returned plan.
+        Unless this is a plain bootstrap, raise an error if the dry run fails on any host. For a rotation, the dry run
+        is only a test, and is not added to the returned plan.
         """
         if self.change is SecureChange.BOOTSTRAP:
             return super().preview(plan, context)
@@ -145,6 +148,7 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
         return previewed if self.change is SecureChange.TURN_ON else plan
 
     def impact(self, plan: SecurePlan, context: ClusterReader) -> Impact:
+        """Return what the plan means for the cluster's apps, so that the safety checks can protect them."""
         replaces_ca = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
         return Impact(applies=context.cluster, replaces_ca=replaces_ca)
 
@@ -165,7 +169,7 @@ class Secure(Operation[SecurePlan, SecureOutcome]):
 def list_unrotated_passwords(cluster: Cluster) -> list[str]:
     """Return the names of the passwords that a rotation does not replace, such as "zookeeper.credentials".
 
-    A rotation replaces only the passwords that mesosctl has generated, and not those that the inventory sets.
+    A rotation replaces only the passwords that mesosctl has generated. Passwords that the inventory sets stay the same.
     """
     authentication, cluster_vault = cluster.mesos.authentication, cluster.vault
     if not (authentication and cluster_vault):
@@ -181,13 +185,18 @@ def list_unrotated_passwords(cluster: Cluster) -> list[str]:
         unrotated.append("zookeeper.credentials")
     elif not cluster.can(Capability.TWO_PASSWORDS):
         unrotated.append("ZooKeeper's password (Apache Mesos cannot accept two)")
+    # If the flag differs from the operator's generated login, the inventory has set the flag.
     if cluster.marathon.flags.get("http_credentials") != f"{OPERATOR}:{cluster_vault.passwords[OPERATOR]}":
         unrotated.append("marathon.flags.http_credentials")
     return unrotated
 
 
 def uses_old_authority(stored_vault: Vault | None) -> bool:
-    """Return whether the servers still have certificates from the old CA, before a rotation or after its first step."""
+    """Return whether the servers still have certificates from the old CA.
+
+    That is the case before a rotation, and after its first step, when the newest generation is accepted but not yet in
+    use.
+    """
     return stored_vault is not None and (
         not stored_vault.rotating or stored_vault.generations[0] is not stored_vault.newest
     )
@@ -235,17 +244,16 @@ def _bootstrap(context: ClusterWriter) -> None:
 
 
 def _update_zookeeper_acls(cluster: Cluster) -> None:
-    """Set the ACLs of Mesos' and Marathon's data in ZooKeeper, so that only the vault's current passwords have
-    access.
-    """
+    """Set the ACLs of Mesos' and Marathon's data in ZooKeeper, so that only the vault's passwords have access."""
     if has_generated_credentials(cluster):
         with znodes.open_zookeeper(cluster) as zookeeper:
             zookeeper.transfer_ownership((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
 
 
 def _require_credentials(context: ClusterReader) -> None:
-    """Raise MesosctlError if a framework has no credential. It could not reconnect once the masters require
-    passwords.
+    """Raise MesosctlError if a framework has no credential.
+
+    Such a framework could not reconnect once the masters require passwords.
     """
     with context.apis() as apis:
         names = apis.master().list_unauthenticated_frameworks()
