@@ -54,8 +54,8 @@ def find_masters_to_update(context: ClusterReader) -> list[Host]:
     if all(_has_credential(cluster, host, facts[host.name]) for host in agents):
         return []
 
-    outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
-    return [host for host in outside if shared_login.accepts_per_agent_credentials(facts[host.name])]
+    unselected_masters = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
+    return [host for host in unselected_masters if shared_login.accepts_per_agent_credentials(facts[host.name])]
 
 
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
@@ -74,8 +74,8 @@ def make_steps_to_end_shared_login(context: ClusterReader) -> list[Step]:
     `--limit` excludes some hosts, or if an agent may still need the credential.
     """
     cluster, facts = context.cluster, context.facts
-    is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
-    if not (logins.agents_have_own_credentials(cluster) and is_accepted):
+    accepts_shared_credential = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
+    if not (logins.agents_have_own_credentials(cluster) and accepts_shared_credential):
         return []
 
     may_still_be_needed = not context.selects_all_hosts or shared_login.is_in_use(cluster, facts)
