@@ -59,11 +59,15 @@ class MarathonState:
     troubled: tuple[Diagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
     set_aside: tuple[Problem, ...] = ()
-    """A problem for each stored item, such as an invalid app, that Marathon cannot act on and has set aside."""
+    """A problem for each stored item that Marathon has "set aside".
+
+    Marathon sets an item aside if it cannot act on the item, as with an invalid app. Marathon keeps running without
+    that item.
+    """
     held_apps: tuple[HeldApp, ...] | None = None
     """Apps and pods that Marathon has kept stopped ever since a backup was restored.
 
-    It is None if this Marathon is too old to list them.
+    The field is None if the Marathon does not report such apps, as in mesosctl before 0.7.
     """
     blocked_jobs: tuple[BlockedJob, ...] = ()
     """Jobs that miss their runs because of an unreachable agent."""
@@ -102,7 +106,10 @@ class MarathonHealth:
         return len(self.leaders) == 1 and not self.missing and self.subscribed is not False
 
     def describe(self, unasked: frozenset[str]) -> Description:
-        """Return Marathon's line in the summary of `status`. `unasked` are the hosts that did not respond."""
+        """Return Marathon's line in the summary of `status`.
+
+        `unasked` has the names of the hosts that `status` could not query.
+        """
         if not self.leaders:
             return describe_leaderless(self.missing, unasked)
         standbys = describe_followers(len(self.followers), len(self.followers) + len(self.missing), "standby")
@@ -116,14 +123,17 @@ class MarathonHealth:
 
 
 def build_status_script(cluster: Cluster, host: Host) -> str:
-    """Return shell code that prints whether the host's Marathon is the leader.
+    """Return shell code that prints the status of the host's Marathon, for `parse_status`.
 
-    Only the leader knows the apps and tasks. So on the leader, the code also prints the numbers of apps and tasks, the
-    diagnoses of apps in trouble, and the items that are set aside.
+    The code uses two of mesosctl's shell functions. `tell KEY VALUE` prints one value, and `metrics PATTERN` prints the
+    metrics in its input whose names match the pattern.
 
-    The code uses two shell functions. `tell KEY VALUE` prints a value for `parse_status`. `metrics PATTERN` prints the
-    matching metrics from its input, after `sed` has replaced each `{"value": N}` with N. `pack_output` compresses a
-    response into one word.
+    First the code prints whether this Marathon is the leader. Only the leader knows the apps and tasks, so only the
+    leader's host goes on to print three more things:
+
+    1. The numbers of apps and tasks. They come from `/metrics`, where `sed` replaces each `{"value": N}` with N.
+    2. The diagnoses of apps in trouble. `pack_output` compresses the response into a single word.
+    3. The items that Marathon has set aside, compressed in the same way.
     """
     metric_patterns = " ".join(f"-e {name}" for name in (*_APP_COUNT_METRICS, *_TASK_COUNT_METRICS))
     return f"""\
@@ -171,14 +181,15 @@ def _suggest_repair(item: SetAside) -> str:
 
 
 def judge_marathons(cluster: Cluster, hosts: Sequence[HostStatus]) -> MarathonHealth | None:
-    """Return Marathon's health in the cluster.
+    """Combine the states of the hosts into Marathon's health in the cluster.
 
-    Return None if the cluster has no Marathon hosts, or if `hosts` lacks any of them.
+    Return None if the cluster has no Marathon hosts, or if the status of any Marathon host is missing from `hosts`.
     """
     statuses = select_role_statuses(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
 
+    # Sort the Marathon hosts into leaders, followers and missing hosts.
     election = classify_members(Role.MARATHON, statuses)
     # A host's `standings` are the states that its services have reported, by role.
     leader_report = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
@@ -215,6 +226,7 @@ def _build_workload_fields(state: MarathonState | MarathonHealth) -> dict[str, o
 def _find_subscribed_frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
     """Return the names of the frameworks that are subscribed to the leading master, or None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
+    # One entry for each master that claims to lead. The result is unknown unless exactly one master leads.
     frameworks_by_leader = [
         state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads
     ]
@@ -231,8 +243,9 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
         former_cluster = replace(cluster, marathon=replace(cluster.marathon, home=home))
         # Pretend that the host has no roles. `configuration.resources` then returns the removal of Marathon's files.
         leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
-        # The home folder also has links to mesosctl's own Marathon. They point to `MARATHON` in a cluster with
-        # mesosctl's own Mesos, and to `MARATHON_ALONE` in a cluster with Apache Mesos.
+        # The home folder may also have a link to the Marathon that comes with mesosctl. The link points to
+        # `package.MARATHON` if the cluster runs mesosctl's own implementation of Mesos, and to `package.MARATHON_ALONE`
+        # if the cluster runs Apache Mesos.
         leftovers += [package.build_link_removal(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
     return leftovers
 
@@ -250,16 +263,21 @@ COMPONENT = Component(
     service=configuration.NAME,
     program=runtime_programs.MARATHON,
     title="Marathon",
+    # The stage of `bootstrap` that starts the service.
     stage="marathons",
+    # The name of the group and of the role in Ansible.
     group="marathon",
     removal_modules=("marathon",),
     folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
+    # Patterns for the files that Marathon creates in those folders.
     entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,
     address=service.build_url,
     describe_open_access=_describe_open_access,
     leftovers=_list_leftovers,
+    # How `status` examines Marathon. The keys and the documents are for the JSON output: `key` and `document` describe
+    # one host, and `summary_key` and `summary_document` describe the cluster.
     probe=Probe(
         title="Marathon",
         key="marathon",

@@ -1,13 +1,16 @@
 """Writes Marathon's start script, its credentials, and the systemd unit or init script that runs it.
 
-Marathon needs the path of Mesos' native library, and its flags. In a manual installation, these are inserted into
-Marathon's `bin/start` (see docs/install-guide.md). But that file belongs to Marathon, and the next release replaces it.
-So mesosctl writes a wrapper, `bin/start-marathon`, which sets the variables and calls `bin/start` with the flags. This
-works both for Apache's Marathon and for mesosctl's own implementation, which is called "bundled".
+Marathon needs its flags and the path of Mesos' native library. In a manual installation, the operator inserts both into
+Marathon's `bin/start`. But the next release of Marathon replaces that file. So mesosctl writes a wrapper,
+`bin/start-marathon`, which sets the variables and calls `bin/start` with the flags. The wrapper works both for Apache's
+Marathon and for mesosctl's own implementation, which is called "bundled".
 
 The module `flags` decides the values of the flags. Credentials are passed as environment variables (`MARATHON_X` stands
-for `--x`), so that the process list does not show them. A file with `notify=(NAME,)` restarts Marathon when the file
-changes.
+for `--x`), so that the process list does not show them.
+
+The functions here return resources. A `Resource` describes a desired state of a host, which mesosctl later brings
+about. For example, `File` is a file to write, and `FileReverted` undoes that write. With `notify=(NAME,)`, a change to
+the file restarts Marathon.
 """
 
 from __future__ import annotations
@@ -63,7 +66,8 @@ def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[
     """Split the flags in two: command-line arguments, and environment variables for the flags that are secret."""
     secret_flags = set(MARATHON_SECRETS)
     if cluster.zookeeper.credentials:
-        secret_flags |= {"master", "zk"}  # their URLs contain the login
+        # These two flags are ZooKeeper URLs, which then contain ZooKeeper's user and password.
+        secret_flags |= {"master", "zk"}
 
     arguments = {flag: value for flag, value in flags.items() if flag not in secret_flags}
     variables = {f"MARATHON_{flag.upper()}": value for flag, value in flags.items() if flag in secret_flags}
@@ -73,7 +77,7 @@ def _separate_secrets(cluster: Cluster, flags: Mapping[str, str]) -> tuple[dict[
 def _build_tls_variables(cluster: Cluster, host: Host, facts: Facts) -> dict[str, str]:
     """Return the environment variables with Marathon's TLS settings for the masters and for ZooKeeper."""
     variables = mesos_security.tls_variables(cluster, configuration_directory(cluster))
-    # The bundled Marathon gets the ZooKeeper variables even if the cluster runs Apache Mesos.
+    # Only the bundled Marathon reads the ZooKeeper variables. Which Mesos the cluster runs does not matter here.
     if runs_bundled(cluster, host, facts):
         variables |= zookeeper_tls.build_client_variables(cluster)
     return variables
@@ -128,11 +132,13 @@ def _build_keystore(cluster: Cluster, host: Host) -> Resource:
     has_content = f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null"
     is_private = f'[ "$(stat -L -c %a {file})" = 600 ] && [ -O {file} ]'
 
-    # The host's manifest lists the files that mesosctl has created. The commands below use three of mesosctl's shell
-    # functions. `record` adds a line to the manifest, and `forget` removes a line. `ascend` deletes the parent folders
-    # of a file, if mesosctl has created them and they are now empty.
+    # The host's manifest is a file that lists what mesosctl has created. The commands below use three of mesosctl's
+    # shell functions. `record` adds a line to the manifest, and `forget` removes a line. `ascend` deletes the empty
+    # folders that mesosctl has created above a file. The argument `-` fills in for a resource number, which `forget`
+    # and `ascend` use only to report errors.
     record_if_new = f"{{ [ -e {file} ] || record {manifest_line}; }}"
     write = f"printf %s {certificate.keystore} | base64 -d >{file}.new && chmod 600 {file}.new"
+    # On the host, `apply` runs only if `check` fails. `revert` runs when mesosctl uninstalls the host.
     return FileCommand(
         name=f"keystore {path}",
         check=f"{has_content} && {is_private}",

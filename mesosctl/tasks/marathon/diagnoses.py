@@ -27,7 +27,8 @@ def read_diagnoses(packed_response: str) -> tuple[Diagnosis, ...]:
 def read_held_apps(packed_response: str) -> tuple[HeldApp, ...] | None:
     """Return the apps that Marathon has kept stopped ever since a backup was restored.
 
-    Return None if the response does not list them, as with the Marathon of mesosctl before 0.7.
+    Return None if the response has no valid field `heldApps`. The Marathon of mesosctl before 0.7 does not send that
+    field.
     """
     try:
         return msgspec.convert(unpack_json_object(packed_response).get("heldApps"), tuple[HeldApp, ...])
@@ -65,8 +66,8 @@ def _decode_diagnosis(entry: dict[str, Any]) -> Diagnosis:
     try:
         diagnosis = msgspec.convert(entry, Diagnosis)
     except msgspec.ValidationError:
-        # Another release may report the details in a different form. Keep the basic fields, so that the app is still
-        # shown as being in trouble.
+        # The host may run another release of mesosctl, whose Marathon reports the details in a different form. Keep the
+        # basic fields, so that the app is still shown as being in trouble.
         id, kind, status, cause = (str(entry.get(name, "")) for name in ("id", "kind", "status", "cause"))
         diagnosis = Diagnosis(id, kind, status, InstanceCounts(), cause, str(entry.get("message", "")))
 

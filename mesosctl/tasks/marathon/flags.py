@@ -1,8 +1,10 @@
 """Decides the command-line flags of the Marathon on a host.
 
-The module `configuration` writes the flags into Marathon's start script. Here they are dicts from name to value, and a
-flag without a value (a switch) has the value "". A host runs either Apache's Marathon or mesosctl's own implementation,
-which is called "bundled". Some flags depend on which Marathon the host runs.
+The module `configuration` writes the flags into Marathon's start script. Here the flags are dicts from name to value,
+and a flag without a value (a switch) has the value "".
+
+A host runs either the "bundled" Marathon, which is part of mesosctl, or a Marathon that the operator has installed.
+Some flags depend on which Marathon the host runs.
 """
 
 from __future__ import annotations
@@ -27,12 +29,13 @@ def build_start_flags(cluster: Cluster, host: Host, facts: Facts) -> dict[str, s
     flags |= limit_flags(cluster.marathon.limits)
     flags |= build_marathon_flags(cluster, host)
 
-    # If the operator has installed this Marathon, it would refuse to start with a flag or a feature that it does not
-    # know. So drop `secret_keys` and `enable_features`, unless the inventory sets them explicitly.
+    # `has_own_marathon` is true if the operator has installed this Marathon. Such a Marathon may not know `secret_keys`
+    # or the features in `enable_features`, and would then refuse to start. So drop both flags, unless the inventory
+    # sets them explicitly.
     if has_own_marathon(cluster, host, facts):
         if "secret_keys" not in cluster.marathon.flags:
             flags.pop("secret_keys", None)
-        # `origins.edition` has the inventory keys whose values come from mesosctl's defaults.
+        # `origins.edition` lists the settings that the inventory leaves to mesosctl's defaults.
         if "marathon.flags.enable_features" in cluster.origins.edition:
             del flags["enable_features"]
 
@@ -46,7 +49,7 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Return the flags that follow from the inventory alone. The inventory's `marathon.flags` take precedence."""
     flags = {
         "master": zookeeper_url(cluster, cluster.mesos.zk_path) or first_master_endpoint(cluster),
-        # Without ZooKeeper, this is empty, and Marathon keeps its state elsewhere.
+        # Without ZooKeeper, the URL is "", so that Marathon gets no `--zk` from here.
         "zk": zookeeper_url(cluster, cluster.marathon.zk_path),
         "hostname": host.address,
         "http_port": str(cluster.marathon.port),
@@ -66,7 +69,7 @@ def build_marathon_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         flags["mesos_authentication_secret"] = authentication.credentials[authentication.marathon].reveal()
         switches["mesos_authentication"] = ""
 
-    # In `flags`, an empty value means "not set", so those flags are dropped. Switches always have an empty value, which
-    # is why they are collected separately.
+    # In `flags`, an empty value means "not set", so those flags are dropped. A switch always has an empty value, so the
+    # switches have a separate dict.
     with_values = {flag: value for flag, value in flags.items() if value}
     return {**with_values, **switches, **cluster.marathon.flags}

@@ -28,7 +28,11 @@ _ONE_LINE_PER_FRAMEWORK = (
     r"""sed -e 's/"completed_frameworks"/\n&/' -e 's/{"id":"/\n&/g' | """
     """sed '/^"completed_frameworks"/,$d' | grep '"failover_timeout"'"""
 )
-"""A shell filter that turns a master's response to `/frameworks` into one line per framework, without its tasks."""
+"""A shell filter that turns a master's response to `/frameworks` into one line per framework, without its tasks.
+
+The first `sed` starts a new line at each JSON object with an id. The second `sed` drops the completed frameworks.
+`grep` then drops the lines of tasks, because only a framework has a `failover_timeout`.
+"""
 
 
 def get_declared_principal(cluster: Cluster) -> str:
@@ -40,7 +44,8 @@ def get_declared_principal(cluster: Cluster) -> str:
 def find_former_principal(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
     """Return the principal that a Marathon was started with, if it differs from the inventory's principal.
 
-    The result is "" if that Marathon was started without a principal, and None if no Marathon differs.
+    The result is "" if that Marathon was started without a principal. The result is None if every started Marathon has
+    the inventory's principal. `facts` has what each host has reported about itself, by host name.
     """
     marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
     principals = {marathon.flags.get(PRINCIPAL_FLAG, "") for marathon in marathons if marathon and marathon.started}
@@ -56,6 +61,8 @@ def build_forget_command(cluster: Cluster, host: Host, facts: Facts) -> Command:
     Several frameworks may have Marathon's name, because a second Marathon can run as an app of the first. So no restart
     is needed if any of those frameworks has the inventory's principal.
     """
+    # The check passes if the master lists no framework with Marathon's name, or if a listed framework has the
+    # inventory's principal. `control` is mesosctl's shell function for `systemctl` and init scripts.
     return Command(
         name=f"removal of Marathon's old principal from {mesos_service.MASTER}",
         check=f"""_known=$({_build_framework_query(cluster, host)})
@@ -72,6 +79,8 @@ def build_registration_wait(cluster: Cluster, host: Host) -> Command:
     follows = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
     framework_query = _build_framework_query(cluster, host)
     check = f"""{follows} || {framework_query} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
+    # `apply` repeats the check once a second. It exits with 0 as soon as the check passes, and with 1 after the
+    # timeout.
     return Command(
         name="Marathon is registered",
         check=check,
@@ -86,7 +95,10 @@ def _build_framework_query(cluster: Cluster, host: Host) -> str:
 
 
 def _build_principal_filter(cluster: Cluster) -> str:
-    """Return a shell filter that keeps the lines of frameworks with the inventory's principal."""
+    """Return a shell filter that keeps the lines of frameworks with the inventory's principal.
+
+    If the inventory gives no principal, the filter keeps the frameworks that have no principal.
+    """
     if principal := get_declared_principal(cluster):
         json_field = f'"principal":{json.dumps(principal)}'
         return f"grep -F {sh(json_field)}"

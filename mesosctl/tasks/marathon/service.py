@@ -24,6 +24,7 @@ TITLE = "Marathon's service"
 READY_TIMEOUT = 300
 """How many seconds a started Marathon may take until it knows a leader."""
 _SET_AUTH_HEADER = make_basic_auth_command('"$MARATHON_HTTP_CREDENTIALS"')
+"""Shell code that builds the `Authorization` header from a variable in Marathon's file of credentials."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -35,8 +36,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     service = Service(
         name=NAME,
         manager=facts.init,
-        # Normally the service is only enabled here. But if a Marathon runs that mesosctl has not started (a
-        # "stranger"), the service takes its place, and so must start right away.
+        # Normally the service is only enabled here. The exception is a host that already runs a Marathon that mesosctl
+        # has not started. `facts.mesos.strangers` lists such programs. The service replaces that Marathon, and so must
+        # start right away.
         start=NAME in facts.mesos.strangers,
         ready=f'[ -n "$({leadership_query})" ]',
         ready_timeout=READY_TIMEOUT,
@@ -55,6 +57,8 @@ def build_leadership_query(cluster: Cluster, host: Host) -> str:
     `/v2/leader`, so the command compares the leader's address in the response with the host's own address.
     """
     own_address = re.escape(_get_advertised_endpoint(cluster, host))
+    # Two `sed` commands. The first prints `leader` if the response has this host's address, and `t` then skips the
+    # second. The second prints `follower` if the response has any other address.
     say_leader = rf's|.*"leader" *: *"{own_address}".*|leader|p;t'
     say_follower = 's|.*"leader" *: *"[^"].*|follower|p'
     return f"{build_get_command(cluster, host, '/v2/leader')} | sed -n -e {sh(say_leader)} -e {sh(say_follower)}"
@@ -67,7 +71,8 @@ def build_metrics_query(cluster: Cluster, host: Host) -> str:
 
 def build_diagnoses_query(cluster: Cluster, host: Host) -> str:
     """Return a shell command that prints the diagnoses of the apps and pods that are in trouble."""
-    # The Marathon of mesosctl before 0.4 ignores the parameter `troubled`, so the statuses are listed as well.
+    # Up to release 0.3, mesosctl's Marathon ignores the parameter `troubled`. So the query also lists the statuses that
+    # count as trouble.
     before_0_4 = "status=failing&status=waiting&status=unhealthy"
     return build_get_command(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 

@@ -21,9 +21,9 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.mesos import logins
 
-# Each table lists the actions of one kind of account, and maps an action to the ACL field for its objects. Actions on
-# containers need no rules: they are requested from agents, which do not accept the passwords of the restricted
-# principals.
+# Each table lists the actions of one kind of account. The value is the field that names the action's object in a rule.
+# For example, a rule for `run_tasks` has the field `users`. The tables leave out actions on containers. A client
+# requests those actions from an agent, and agents accept neither an agent's nor a framework's password.
 _AGENT_ACTIONS = {"register_agents": "agents"}
 _FRAMEWORK_ACTIONS = {
     "create_volumes": "roles",
@@ -64,8 +64,8 @@ def render_acls(cluster: Cluster) -> str:
     if not authentication:
         return ""
 
-    # `logins.are_used` means a secured cluster with mesosctl's own implementation of Mesos. That implementation
-    # separates the kinds of accounts itself, and needs no generated ACLs.
+    # `logins.are_used` is true for a secured cluster that runs mesosctl's own implementation of Mesos. That
+    # implementation separates the kinds of accounts itself, and needs no generated ACLs.
     if logins.are_used(cluster):
         return _add_metrics_rule(authentication.acls) if authentication.acls else ""
     if authentication.acls or not cluster.vault:

@@ -39,8 +39,10 @@ TOO_SMALL = "agent-too-small"
 DOCKER_STOPPED = "docker-stopped"
 STRAY_CONTAINER = "stray-container"
 
-# Reports `docker_stopped` if Docker's unit is enabled but not active. A running unit has an `invocation:` link, so
-# systemctl is rarely needed. An active socket counts as running, because it starts the engine on demand.
+# Shell code that reports `docker_stopped` if Docker's systemd unit is enabled but not active. The code reports nothing
+# if the unit is not enabled, if systemd is not running, or if the unit has an `invocation:` link. Only a running unit
+# has that link, and testing the link saves a call of systemctl. An active docker.socket also counts as running, because
+# the socket starts Docker on demand.
 _ASK_DOCKER = """\
 [ ! -f /etc/systemd/system/multi-user.target.wants/docker.service ] || [ ! -d /run/systemd/system ] ||
 	[ -L /run/systemd/units/invocation:docker.service ] ||
@@ -55,12 +57,13 @@ class AgentState:
     registered: bool
     """Whether the agent is registered with the leading master."""
     set_aside: tuple[SetAside, ...] = ()
-    """The volumes that the agent cannot use, and the resources of which it has less than is in use or reserved.
+    """The volumes and resources that the agent has "set aside": the agent reports them, and keeps running.
 
-    The agent "sets them aside": it reports them, and keeps running without them.
+    A volume is set aside if the agent cannot use it. A resource, such as memory, is set aside if tasks and reservations
+    need more than the machine now has.
     """
     unmounted: tuple[str, ...] = ()
-    """The paths of the agent's MOUNT disks at which no file system is mounted."""
+    """The paths of the agent's MOUNT disks that have no file system mounted. A MOUNT disk must be a mount point."""
     docker_stopped: bool = False
     """Whether the agent accepts Docker tasks while the host's Docker engine is enabled but not running."""
     stray_containers: tuple[str, ...] = ()
@@ -78,11 +81,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_task_stopper(facts: Facts) -> list[Resource]:
-    """Return a command whose `revert` stops the agent's tasks.
+    """Return the command that stops the agent's tasks when `mesosctl reset` uninstalls the host.
 
-    Tasks survive a stop of the agent's service, but a host that is no longer an agent must not keep them. `reset`
-    uninstalls a host by running the `revert` of each resource. This command exists only for `reset`, so its `apply`
-    never runs.
+    Stopping the agent's service is not enough, because tasks survive that. For each command, `reset` runs `revert` if
+    `check` succeeds. Here `check` succeeds if the agent or any task is running, and `revert` kills them all. Only
+    `reset` uses this command, so `apply` never runs.
     """
     functions = service.build_task_functions(facts)
     return [
@@ -103,11 +106,13 @@ def _find_folders_in_use(facts: Facts) -> Folders:
 def _build_status_script(cluster: Cluster, host: Host) -> str:
     """Return shell code that prints the values for an `AgentState`, leaving out those that do not apply to the host."""
     script = f"if {service.build_registration_check(cluster, host)}; then tell registered yes; fi\n"
+    # Only mesosctl's own agent sets items aside. `pack_output` compresses the agent's response into a single word.
     if cluster.can(Capability.SET_ASIDE):
         script += f'tell agent_set_aside "$({pack_output(service.build_agent_set_aside_query(cluster, host))})"\n'
 
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         script += _ASK_DOCKER
+    # With some distributions of Mesos, a restart of Docker ends a task but can leave the task's container running.
     if containers.has_tasks_that_fail_on_restart(cluster, host):
         script += (
             f'for _name in $({containers.build_stray_listing(cluster, host)}); do tell stray_container "$_name"; done\n'
@@ -187,7 +192,7 @@ COMPONENT = Component(
     address=service.agent_address,
     describe_open_access=_describe_open_access,
     before_reset=_build_task_stopper,
-    # How `status` examines an agent. In its JSON output, the field `key` has the value that `document` returns.
+    # How `status` examines an agent. In the JSON output, the field `registered` has the result of `_is_registered`.
     probe=Probe(
         key="registered", ask=_build_status_script, read=_parse_status, problems=_find_problems, document=_is_registered
     ),

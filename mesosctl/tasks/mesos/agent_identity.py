@@ -66,8 +66,8 @@ class Changes:
     unknown: list[FlagDifference] = field(default_factory=list)
     """Differences that `additive` may or may not allow.
 
-    Either the old or the new flags do not set the resource, so the agent detects the amount. Only the agent can tell
-    whether the amount has grown.
+    These are resources that are missing from the old flags or from the new flags. The agent detects the amount of a
+    missing resource itself, so only the agent can tell whether the amount has grown.
     """
     other: list[FlagDifference] = field(default_factory=list)
     """Differences that no policy allows."""
@@ -83,13 +83,14 @@ class Fate(Enum):
     STAYS = auto()
     """It keeps its id and its tasks."""
     DRAINED = auto()
-    """It keeps its id and its volumes. Its tasks must be moved away first, since their executors could not
-    reconnect.
+    """It keeps its id and its volumes, but its tasks must be moved away first.
+
+    The executors of those tasks could not reconnect to the agent after the change.
     """
     RENEWED = auto()
     """It becomes a new agent."""
     SEPARATED = auto()
-    """Its host is a clone of another host. It becomes a new agent, and drops the reservations copied from that host."""
+    """It becomes a new agent, because its host is a clone of another host. It also drops the copied reservations."""
 
 
 class Reconfiguration(NamedTuple):
@@ -121,9 +122,9 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
         return Reconfiguration(Fate.RENEWED, reason, former_name=former_name)
 
     accepts_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY_FLAG not in flags
-    # `rejected` means that the agent already refuses to start, because its current flags differ from the flags with
-    # which it registered. Comparing the current and the new flags then tells nothing. The new flags may be just what
-    # lets the agent start again, so it is not renewed if it has tasks or volumes to lose.
+    # `rejected` means that the agent already refuses to start, because its current flags differ from the flags that it
+    # registered with. A comparison of the current and the new flags is then useless. The new flags might let the agent
+    # start again, so an agent with tasks or volumes to lose is not renewed.
     if current.rejected:
         if accepts_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)
@@ -138,8 +139,8 @@ def plan_reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapp
 def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str]) -> str:
     """Return the agent's old name if the masters would refuse the agent under the name in `flags`, or else "".
 
-    The masters restrict renames only if each agent has its own credential. An agent may then change its name only if it
-    keeps its address, and that address is not a loopback address.
+    The masters restrict renames only if each agent has its own credential. In such a cluster, an agent may change its
+    name only if it keeps its address. A loopback address does not count as kept.
     """
     current_flags = facts.mesos.agent.flags if facts.mesos.agent else {}
     known_name = facts.mesos.registered_as
@@ -148,9 +149,10 @@ def _find_refused_rename(cluster: Cluster, facts: Facts, flags: Mapping[str, str
     if known_name.lower() in ("", flags["hostname"].lower()):
         return ""  # it has never registered, or keeps its name
 
-    # Find the address that the masters know. Normally it is in the current flags. But an earlier run may have written
-    # flags that the masters never accepted, so that the `hostname` flag differs from the registered name. If the
-    # registered name is an IP address, it is then the address that the masters know.
+    # Find the address under which the masters know the agent. Normally that address is in the current flags. But an
+    # earlier run of mesosctl may have written flags that the masters never accepted. The sign of this is a `hostname`
+    # flag that differs from the registered name. In that case, use the registered name as the address, provided that
+    # the name is an IP address.
     is_change_pending = known_name != current_flags.get("hostname") and is_address(known_name)
     known_address = known_name if is_change_pending else get_advertised_address(current_flags)
     has_moved = bool(known_address) and (known_address != get_advertised_address(flags) or is_loopback(known_address))
@@ -201,7 +203,7 @@ def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: M
     meta = sh(f"{flags['work_dir']}/meta")
     forget = f"rm -f {meta}/slaves/latest"
     if fate is Fate.SEPARATED:
-        # The copied reservations are moved aside first.
+        # First rename the file with the copied reservations, so that the agent no longer finds it.
         forget = f"{{ [ ! -e {meta}/resources ] || mv {meta}/resources {meta}/resources.copied.$$; }} && {forget}"
     return [
         Command(
@@ -216,7 +218,7 @@ def holds_volumes(facts: Facts) -> bool:
 
 
 def list_reserved_disks(facts: Facts) -> list[str]:
-    """Return the paths of the data disks on which the host's agent has a volume or a reservation."""
+    """Return the paths of the agent's data disks that hold a volume or a reservation."""
     if (agent := facts.mesos.agent) is None:
         return []
 
@@ -229,9 +231,9 @@ def list_reserved_disks(facts: Facts) -> list[str]:
 
 
 def find_clone_source(cluster: Cluster, host: Host, agent: ServiceConfiguration) -> str:
-    """Return the name of the host from which `host` seems to be cloned, or "".
+    """Return the name of the host that `host` seems to be a clone of, or "".
 
-    A host counts as a clone if its agent's current `hostname` flag belongs to another agent in the inventory.
+    A host counts as a clone if its agent's current `hostname` flag is the name of another agent in the inventory.
     """
     hostname = agent.flags.get("hostname")
     if hostname == agent_hostname(cluster, host):
@@ -277,11 +279,11 @@ def _compare_items(kind: Literal["attribute", "resource"], old_text: str, new_te
 
 
 def describe_excess(held: Sequence[str], amount: str) -> str:
-    """Describe the use of a resource that its new `amount` would not cover, or return "" if the amount is enough.
+    """Describe how much of a resource is in use if the new `amount` is too small for that, or else return "".
 
-    `held` has the amount that each task and each reservation holds. For a scalar resource, the result is the sum: ["2",
-    "3"] with the amount "4" gives "5". For ranges and sets, the result lists the held ports or items that are not in
-    `amount`.
+    `held` has one amount for each task and each reservation. For a scalar resource, the result is the sum of those
+    amounts: ["2", "3"] with the `amount` "4" gives "5". For ranges and sets, the result lists the held ports or items
+    that are not in `amount`.
     """
     numbers = [number for number in map(_parse_number, held) if number is not None]
     if numbers:

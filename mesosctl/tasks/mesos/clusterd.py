@@ -26,7 +26,7 @@ _SYSTEMD_FLAGS = {"systemd_enable_support": "false"}
 The agent needs its systemd support only to let executors outlive it. The agent's systemd unit already ensures that.
 """
 _NO_NETWORKS = "/etc/mesos-cni"
-"""An empty directory. The flags in `_DOCKER_FLAGS` need a value, and this value defines no CNI networks."""
+"""The path of an empty directory. The flags in `_DOCKER_FLAGS` point here, so that they define no CNI networks."""
 _DOCKER_FLAGS = {"network_cni_config_dir": _NO_NETWORKS, "network_cni_plugins_dir": _NO_NETWORKS}
 """Clusterd's Docker executor reads these two flags without checking that they are set, and aborts if they are not."""
 _CONTROLLERS = {"cpu": "cpu", "cpuset": "cpuset", "hugetlb": "hugetlb", "io": "io", "mem": "memory", "pids": "pids"}
@@ -46,7 +46,8 @@ def resolve_packages(source: MesosPackages, facts: Facts) -> MesosPackages:
         folder = f"Ubuntu/{codename}" if facts.os_id == "ubuntu" else "Debian/"
         name, path = Clusterd.PACKAGE, f"{folder} {codename} main"
     else:
-        # Use the major release. $releasever would include the minor release on hosts that are pinned to one.
+        # Use only the major release, such as 9. On a host that is pinned to a minor release, dnf's variable $releasever
+        # would be 9.4, for example.
         name, path = "mesos", f"CentOS/{facts.os_version.partition('.')[0]}/$basearch/"
 
     repository = source.mirror and f"{source.mirror}/{path}"  # stays unset without a mirror
@@ -54,7 +55,10 @@ def resolve_packages(source: MesosPackages, facts: Facts) -> MesosPackages:
 
 
 def list_extra_libraries(facts: Facts) -> tuple[str, ...]:
-    """Return the packages that Clusterd needs but does not declare, beyond those that every build of Mesos needs."""
+    """Return the packages that Clusterd needs but does not declare as dependencies.
+
+    The result leaves out the libraries that every build of Mesos needs.
+    """
     if facts.package_manager != "apt":
         return ("apr-util",)
     curl = () if (facts.os_id, facts.os_version) in _WITHOUT_NSS else ("libcurl3-nss",)
@@ -74,11 +78,12 @@ def is_used_on(cluster: Cluster, facts: Facts) -> bool:
 def get_cgroup_path(cluster: Cluster, host: Host) -> str:
     """Return the path of the cgroup that must exist before the agent starts, or "" if the agent needs none.
 
-    Without this cgroup, Clusterd's agent aborts at its first task outside Docker. Only mesosctl's own ("bundled") agent
-    is certain not to be Clusterd. So every other agent gets the cgroup, which does no harm if it stays empty.
+    Without this cgroup, Clusterd's agent aborts at its first task outside Docker. Any Mesos might turn out to be
+    Clusterd, except mesosctl's own ("bundled") implementation. So every agent but the bundled agent gets the cgroup. An
+    unused cgroup does no harm.
 
     With the flag `agent_subsystems`, the agent would create the cgroup itself. mesosctl does not use that flag, because
-    it would also move the agent out of the cgroup of its systemd unit.
+    the flag would also move the agent out of the cgroup of its systemd unit.
     """
     if cluster.mesos_kind is MesosKind.BUNDLED:
         return ""
@@ -88,8 +93,8 @@ def get_cgroup_path(cluster: Cluster, host: Host) -> str:
 def format_cgroup_controllers(cluster: Cluster, host: Host) -> str:
     """Return the text to write to `cgroup.subtree_control`, such as `+cpu +memory`.
 
-    The text enables the controllers that the agent's isolators need, in the cgroup from `get_cgroup_path`. The agent
-    does not enable them there, but only in the cgroups below.
+    The text enables the controllers that the agent's isolators need. mesosctl must write the text in the cgroup from
+    `get_cgroup_path`, because the agent enables controllers only in that cgroup's children.
     """
     isolators = cluster.agent(host).flags.get("isolation", "").split(",")
     needed: list[str] = []

@@ -1,15 +1,15 @@
 """Writes the configuration directory of Mesos on each host.
 
-The directory holds the environment files of master and agent, the lists of hosts that Mesos' start scripts read, and
-files with credentials and certificates. docs/install-guide.md describes the same work by hand, in the chapters "Env of
-Mesos" and "HA".
+The directory holds the environment files of master and agent, and files with credentials and certificates. It also
+holds the lists of hosts for Mesos' start scripts, such as mesos-start-cluster.sh. Agents were called slaves up to Mesos
+0.28, and the start scripts still use that name. So the agents' files are written under both names.
 
-Master and agent treat the variable `MESOS_x` as the flag `--x` (docs/configuration.md of Apache Mesos). The module
-`flags` decides the values, and the templates in `templates/usr/local/etc/mesos` show what the files look like. Agents
-were called slaves up to Mesos 0.28, and the start scripts still read `slaves`, so files are written under both names.
+Master and agent treat the environment variable `MESOS_x` as the flag `--x`. The module `flags` decides the values, and
+the templates in `templates/usr/local/etc/mesos` show what the files look like.
 
-`Facts` are what a host has reported about itself. `cluster.vault` has the generated certificates and passwords of a
-secured cluster, and is None if the cluster is not secured.
+A `Resource` describes a desired state of a host, such as a file, which mesosctl later brings about. `Facts` are what a
+host has reported about itself. `cluster.vault` has the generated certificates and passwords of a secured cluster, and
+is None if the cluster is not secured.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ READ_BY = {
 }
 """For each file, the services that read it when they start. They are restarted when the file changes."""
 RELOADED_FILES = ("browser-hosts", security.REVOKED)
-"""The files that mesosctl's own implementation of Mesos and Marathon reloads after a change, without a restart."""
+"""The files that need no restart. mesosctl's own implementations of Mesos and Marathon reload them after a change."""
 
 SECRET_FILES = security.SECRET_FILES | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
 """The files that hold keys or passwords."""
@@ -108,8 +108,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def _build_agent_renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the command that makes an existing agent forget its id, if the agent cannot keep the id with its new
-    flags.
+    """Return the command that makes an existing agent forget its id, or nothing if the agent can keep the id.
+
+    An agent cannot keep its id through certain changes of its flags. It must then register as a new agent.
     """
     if not host.has(Role.AGENT) or not facts.mesos.agent:
         return []
@@ -171,9 +172,9 @@ def _render_needed_files(cluster: Cluster, host: Host, facts: Facts) -> dict[str
 
 
 def _render_master_env(master_flags: Mapping[str, str]) -> ConfigurationFile:
-    # The template writes `log_dir`, `work_dir`, `zk` and `quorum` at fixed places. The other flags form two lists:
-    # those before `zk` in `master_flags`, and those after it. They must keep this order, because any change to the file
-    # restarts the master.
+    # The template writes `log_dir`, `work_dir`, `zk` and `quorum` at fixed places. The other flags form two lists: the
+    # flags before `zk` in `master_flags`, and the flags after `zk`. The flags must keep this order, because any change
+    # to the file restarts the master.
     general, from_zk_on = flags.split_at(master_flags, "zk")
     content = render(
         f"{TEMPLATES}/mesos-master-env.sh",
@@ -213,7 +214,7 @@ def _choose_file_mode(program_flags: Mapping[str, str]) -> str:
 
 
 def _render_slave_env(cluster: Cluster) -> ConfigurationFile:
-    """Return mesos-slave-env.sh, the agent's environment file under its old name. It refers to mesos-agent-env.sh."""
+    """Return mesos-slave-env.sh, the agent's environment file under its old name. It only loads mesos-agent-env.sh."""
     agent_env = f"{configuration_directory(cluster)}/mesos-agent-env.sh"
     return ConfigurationFile(render(f"{TEMPLATES}/mesos-slave-env.sh", agent_env=agent_env))
 
@@ -257,8 +258,9 @@ def _render_login_files(cluster: Cluster, host: Host) -> dict[str, str]:
 
     zookeeper_has_login = cluster.zookeeper.credentials and cluster.with_role(Role.ZOOKEEPER)
     if zookeeper_has_login and list_mesos_programs(host):
-        # An agent only looks up the leading master, which needs no credential in a secured cluster. Mesos uses the
-        # file's whole content as the URL, so the file must not end with a newline.
+        # In a secured cluster, only a master's URL includes ZooKeeper's credential. An agent only looks up the leading
+        # master, and needs no credential for that. Mesos uses the file's whole content as the URL, so the file must not
+        # end with a newline.
         files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
 
     if (is_master or is_marathon) and flags.login_flags(cluster):
@@ -284,7 +286,8 @@ def list_extra_marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     if password != cluster.vault.passwords.get(user):
         return ()  # mesosctl has not generated this password, so it does not rotate it
 
-    # A generation is one set of the vault's passwords. The first generation is already in `http_credentials`.
+    # During a rotation, the vault has several sets of passwords, called generations. The password of the first
+    # generation is already in `http_credentials`.
     return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
 

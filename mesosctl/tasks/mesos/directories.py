@@ -31,10 +31,15 @@ LOG_ENTRIES = (
     *(f"{prefix}mesos-{name}.*" for prefix in ("", "lt-") for name in ("master", "agent", "slave")),
     "marathon.log*",
 )
+"""The log files of Mesos and Marathon. Mesos' programs have the prefix `lt-` when they run from a libtool build."""
 
 
 class _Use(NamedTuple):
-    """One use of a directory: `service` writes `entries` there, and the inventory's `key` sets the path."""
+    """One use of a directory by a service. Several uses may share a directory.
+
+    `service` writes the files that match `entries` into `path`. `key` is the inventory key that sets the path, such as
+    `mesos.log_dir`.
+    """
 
     path: str
     service: str
@@ -70,11 +75,12 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
     if host.has(Role.AGENT):
         agent = cluster.agent(host)
         service = runtime_programs.AGENT.service
-        # `host.origin` returns the inventory key that gives this host a setting, as a tuple of the key's parts.
+        # A host may override the cluster's `work_dir`. `host.origin` returns the inventory key that applies to this
+        # host, as a tuple of the key's parts.
         uses.append(_Use(agent.work_dir, service, ".".join(host.origin("work_dir")), AGENT_ENTRIES))
 
-        # A MOUNT disk is left alone. A task gets the whole disk as one volume, so the disk's top directory must keep
-        # the mode and owner that the task needs.
+        # Mesos has two types of data disks, and only PATH disks are listed. A task gets a whole MOUNT disk as one
+        # volume, so that disk's top directory must keep the mode and owner that the task needs.
         for disk in agent.disks:
             if disk.type is DiskType.PATH:
                 uses.append(_Use(disk.path, service, ".".join(host.origin("disks")), DISK_ENTRIES))
@@ -84,8 +90,8 @@ def _list_data_uses(cluster: Cluster, host: Host) -> list[_Use]:
 def _should_restrict_log_dir(cluster: Cluster, data_uses: list[_Use]) -> bool:
     """Return whether the log directory should be closed to all but its owner and group.
 
-    The logs record what every account has done, so the hardening setting `private_directories` restricts access to
-    them. But the directory must stay open if Mesos' programs or data are inside it, because tasks need those.
+    The logs record what every account has done, so the hardening setting `private_directories` restricts access to the
+    logs. But the directory must stay open if Mesos' programs or data are inside it, because tasks need access to both.
     """
     needed_by_tasks = [cluster.mesos.prefix, *(use.path for use in data_uses)]
     holds_only_logs = not any(PurePosixPath(path).is_relative_to(cluster.mesos.log_dir) for path in needed_by_tasks)

@@ -6,6 +6,16 @@ key would let every task impersonate the host's master or agent.
 
 So each agent host generates a second, world-readable key with a self-signed certificate. Only the agent on that host
 trusts this certificate. Executors do not verify their agent, because it is on the same host.
+
+Shell code on the host generates the files. The code runs in Mesos' configuration directory, which already has the
+host's own certificate (certificate.pem) and the cluster's CAs (ca.pem). The code keeps the host's "manifest" up to
+date, which is a list of the files that mesosctl has created. For that, mesosctl provides three shell functions:
+
+    record LINE      adds a line, such as `created /some/file`, to the manifest
+    forget - LINE    removes a line from the manifest
+    ascend - PATH    deletes the empty folders that mesosctl has created above a file
+
+The argument `-` fills in for a number that these functions use only to report errors.
 """
 
 from __future__ import annotations
@@ -27,11 +37,17 @@ KEY = "executor_key.pem"
 AGENT_CA_FILE = "agent_ca.pem"
 """The name of the agent's CA file, which has the cluster's CAs plus the executors' certificate."""
 
+# The next four constants are shell code for `str.format`. `{key}` stands for `KEY`, `{certificate}` for `CERTIFICATE`,
+# and `{trusted}` for `AGENT_CA_FILE`. This first constant tests whether the key exists and the certificate is valid for
+# the host's address. `{question}` is openssl's option `-checkip ADDRESS` or `-checkhost NAME`.
 _HAS_CERTIFICATE = "[ -s {key} ] && openssl x509 -in {certificate} -noout {question} 2>/dev/null | grep -q 'does match'"
-"""A shell test of whether the key exists, and the certificate is valid for the host's address.
 
-`{question}` is openssl's option `-checkip ADDRESS` or `-checkhost NAME`.
-"""
+# Generates the key and the certificate, in five steps. (1) Add the three new files to the manifest; `{notes}` has their
+# manifest lines. (2) Extract the DNS names and IP addresses from the host's own certificate, because the masters know
+# the agent by those names. (3) Write the names and the host's address (`{name}`) to a temporary file, as a
+# `subjectAltName` extension. (4) Generate the key, and sign a copy of the host's certificate with that key
+# (`-signkey`). The temporary file replaces the copy's extensions (`-clrext -extfile`). (5) Make both files readable by
+# everyone, and move them into place.
 _CREATE_CERTIFICATE = """\
 record {notes[0]} && record {notes[1]} && record {notes[2]} || exit
 names=$(openssl x509 -in certificate.pem -noout -text | sed -n '/Subject Alternative Name/{{n;p;}}' | tr , '\\n' |
@@ -41,16 +57,9 @@ openssl genrsa -out {key}.new 2048 && openssl x509 -in certificate.pem -signkey 
 	-extfile {certificate}.names -days 7300 -out {certificate}.new && rm {certificate}.names || exit
 chmod 644 {key}.new {certificate}.new && mv {key}.new {key} && mv {certificate}.new {certificate} || exit
 """
-"""Shell code that generates the key and the certificate.
 
-The masters know the agent by the names in the host's own certificate.pem. The new certificate gets the same names, plus
-the host's address (`{name}`).
-
-The host's manifest is the list of files that mesosctl has created. `{notes}` are its lines for the three new files, and
-the shell function `record` adds them.
-"""
+# `_HAS_CA_FILE` tests whether the agent's CA file is up to date, and `_WRITE_CA_FILE` writes that file.
 _HAS_CA_FILE = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
-"""A shell test of whether the agent's CA file is up to date. `_WRITE_CA_FILE` writes that file."""
 _WRITE_CA_FILE = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 
@@ -91,9 +100,11 @@ def _parse_declared_variables(flags: Mapping[str, str]) -> dict[str, str] | None
 
 
 def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
-    """Return the command that generates the executors' key and certificate on the host, and the agent's CA file.
+    """Return what mesosctl must do on a host to install the files `KEY`, `CERTIFICATE` and `AGENT_CA_FILE`.
 
-    On a host that does not need them, return the resources that remove these files.
+    A `Resource` describes a desired state of a host. On a host that needs the files, the result is one `FileCommand`.
+    Its shell code `apply` runs if `check` fails, and `revert` runs when mesosctl uninstalls the host. On any other
+    host, the result removes the three files.
     """
     if not (_is_needed(cluster) and host.has(Role.AGENT)):
         return [FileReverted(path=f"{directory}/{name}") for name in (CERTIFICATE, KEY, AGENT_CA_FILE)]
@@ -118,8 +129,7 @@ def build_file_resources(cluster: Cluster, host: Host, directory: str) -> list[R
         # Without a CA, the agent verifies no certificates and needs no CA file. ":" is the shell's no-op.
         has_ca_file = write_ca_file = ":"
 
-    # Two more shell functions are defined on the host. `forget` removes a line from the manifest, and `ascend` deletes
-    # the empty folders that mesosctl created above a file.
+    # Delete the three files, and their lines in the manifest.
     remove_files = "; ".join(
         (f"rm -f {CERTIFICATE} {KEY} {AGENT_CA_FILE}", *(f"forget - {line}" for line in manifest_lines))
     )
