@@ -240,9 +240,9 @@ def _list_leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource
     """
     leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
-        former_cluster = replace(cluster, marathon=replace(cluster.marathon, home=home))
+        cluster_with_home = replace(cluster, marathon=replace(cluster.marathon, home=home))
         # Pretend that the host has no roles. `configuration.resources` then returns the removal of Marathon's files.
-        leftovers += configuration.resources(former_cluster, replace(host, roles=frozenset()), facts)
+        leftovers += configuration.resources(cluster_with_home, replace(host, roles=frozenset()), facts)
         # The home folder may also have a link to the Marathon that comes with mesosctl. The link points to
         # `package.MARATHON` if the cluster runs mesosctl's own implementation of Mesos, and to `package.MARATHON_ALONE`
         # if the cluster runs Apache Mesos.

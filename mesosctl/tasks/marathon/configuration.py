@@ -153,8 +153,8 @@ def _build_service_file(cluster: Cluster, facts: Facts) -> File:
     start, nofile = _start_script_path(cluster), cluster.limits.nofile
 
     if facts.init == "systemd":
-        mounted_first = (cluster.marathon.home, cluster.mesos.log_dir)
-        content = render(UNIT, cluster=cluster.name, start=start, nofile=nofile, directories=mounted_first)
+        required_mounts = (cluster.marathon.home, cluster.mesos.log_dir)
+        content = render(UNIT, cluster=cluster.name, start=start, nofile=nofile, directories=required_mounts)
         return File(path=UNIT, content=content, notify=(NAME,))
 
     content = render(INIT_SCRIPT, start=start, log=log_file(cluster), nofile=nofile)

@@ -76,9 +76,9 @@ def build_registration_wait(cluster: Cluster, host: Host) -> Command:
 
     The command succeeds at once on a master that is not the leader.
     """
-    follows = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
+    is_follower = f'[ "$({mesos_service.build_leadership_query(cluster, host)})" = follower ]'
     framework_query = _build_framework_query(cluster, host)
-    check = f"""{follows} || {framework_query} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
+    check = f"""{is_follower} || {framework_query} | {_build_principal_filter(cluster)} | grep -q '"connected":true'"""
     # `apply` repeats the check once a second. It exits with 0 as soon as the check passes, and with 1 after the
     # timeout.
     return Command(

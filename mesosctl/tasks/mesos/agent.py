@@ -87,13 +87,13 @@ def _build_task_stopper(facts: Facts) -> list[Resource]:
     `check` succeeds. Here `check` succeeds if the agent or any task is running, and `revert` kills them all. Only
     `reset` uses this command, so `apply` never runs.
     """
-    functions = service.build_task_functions(facts)
+    function_definitions = service.build_task_functions(facts)
     return [
         Command(
             name=f"tasks of {service.AGENT}",
-            check=f"{functions}agent_has_work",
+            check=f"{function_definitions}agent_has_work",
             apply="false",
-            revert=f"{functions}end_agent",
+            revert=f"{function_definitions}end_agent",
         )
     ]
 

@@ -201,13 +201,13 @@ def build_renewal_resources(cluster: Cluster, host: Host, facts: Facts, flags: M
         return []
 
     meta = sh(f"{flags['work_dir']}/meta")
-    forget = f"rm -f {meta}/slaves/latest"
+    forget_id = f"rm -f {meta}/slaves/latest"
     if fate is Fate.SEPARATED:
         # First rename the file with the copied reservations, so that the agent no longer finds it.
-        forget = f"{{ [ ! -e {meta}/resources ] || mv {meta}/resources {meta}/resources.copied.$$; }} && {forget}"
+        forget_id = f"{{ [ ! -e {meta}/resources ] || mv {meta}/resources {meta}/resources.copied.$$; }} && {forget_id}"
     return [
         Command(
-            name="new id of the agent", check=f"[ ! -L {meta}/slaves/latest ]", apply=forget, notify=("mesos-agent",)
+            name="new id of the agent", check=f"[ ! -L {meta}/slaves/latest ]", apply=forget_id, notify=("mesos-agent",)
         )
     ]
 
