@@ -1,14 +1,14 @@
-"""Writes and reads the audit log, which records who ran which command, when, and what it changed on which host.
+"""Writes and reads the audit log, which records who ran which command, when, and what changed on each host.
 
-The log is a file of JSON lines, with secrets masked. It is in the cluster's state folder on the machine that runs
+The log is a file of JSON lines, with secrets masked. It is kept in the cluster's state folder, on the machine that runs
 mesosctl. A "run" is one execution of a command. A run writes one line when it begins and another when it ends, so a
 killed run has no final line.
 
-mesosctl can also be driven by Ansible, which applies a run in many small parts. Each part that changes something writes
-one line.
+mesosctl can also be driven by Ansible, which applies a run in many small parts. Such a run writes one line for each
+part that changes something or fails.
 
-Several operators may manage a cluster from different machines. So each host also keeps a log of all changes that were
-made to it, from any machine. `read_host_logs` fetches those logs.
+Several operators may manage a cluster from different machines, and each machine's log has only its own runs. So each
+host also logs all changes that were made to that host, from any machine. `read_host_logs` fetches the hosts' logs.
 """
 
 from __future__ import annotations
@@ -81,8 +81,8 @@ def record_ansible_part(
 ) -> None:
     """Append the line for one part of an Ansible run.
 
-    `changed` has the names of the files, packages or services that the part has changed on `host`. `failure` is the id
-    of the cause if the part has failed, and otherwise "".
+    `changed` has the names of the files, packages or services that the part has changed on `host`. If the part has
+    failed, `failure` is a short id for the cause, such as `no-space`. Otherwise `failure` is "".
     """
     _append(
         cluster,
@@ -117,6 +117,7 @@ def read_runs(cluster: Cluster) -> Iterator[dict[str, Any]]:
             # A machine that lost power may have left an incomplete last line.
             continue
         run = runs.setdefault(record["run"], {"result": "no end"})
+        # The first part of an Ansible run fills the record, including "changes". Later parts are added to that record.
         if record.pop("event", "") == "part" and "changes" in run:
             _merge_ansible_part(run, record)
         else:
@@ -148,9 +149,11 @@ def merge_runs(local_runs: list[dict[str, Any]], host_runs: list[dict[str, Any]]
 
 
 def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """Sort runs, or entries of the servers' logs of API requests, oldest first.
+    """Sort log records by their field `time`, oldest first.
 
-    The times are compared as text, without their final `Z`. Otherwise `00.5Z` would sort before `00Z`.
+    The records may be runs, or API requests that the cluster has logged. The times of API requests have fractions of a
+    second. The times are compared as text, without their final `Z`, because `12:00:00.5Z` would otherwise sort before
+    `12:00:00Z`.
     """
     return sorted(entries, key=lambda entry: str(entry.get("time", "")).rstrip("Z"))
 
@@ -158,7 +161,8 @@ def sort_by_time(entries: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
 def select_run(runs: list[dict[str, Any]], run_id: str, cluster: str, *, asked_hosts: bool) -> list[dict[str, Any]]:
     """Return the records with this full or short run id. Raises UsageError if there is none.
 
-    `asked_hosts` says whether `runs` includes the hosts' logs. It only affects the advice in the error.
+    The last two arguments only affect the error's text. `cluster` is the cluster's name, and `asked_hosts` says whether
+    `runs` includes the hosts' logs.
     """
     matching = [record for record in runs if run_id in (record["run"], short_id(record["run"]))]
     if not matching:
@@ -176,7 +180,7 @@ def read_host_logs(run: Run) -> list[dict[str, Any]]:
     """Fetch the hosts' change logs, and return the past runs in them, oldest first, in the format of `read_runs`.
 
     The argument `run` is the current run, which has the connections to the hosts. A host that cannot be reached is
-    recorded as a failure in its report.
+    recorded as a failure in `run.report`.
     """
     lines: dict[str, list[str]] = {host.name: [] for host in run.hosts}
 
@@ -185,6 +189,7 @@ def read_host_logs(run: Run) -> list[dict[str, Any]]:
         connection, timeout = run.connection(host), run.options.host_timeout
         run_command(connection, host.name, command, lines[host.name].append, joined=False, timeout=timeout)
 
+    # Call `fetch_log` in parallel for all hosts that have not failed.
     run.on_hosts("audit", run.alive, fetch_log)
 
     runs: dict[str, dict[str, Any]] = {}
@@ -222,8 +227,9 @@ def _collect_changes(report: Report) -> dict[str, list[str]]:
 
 
 def _mask_command_line(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:
-    """Return a command line with its secrets masked. This includes a secret in a separate word, as in `--password
-    X`.
+    """Return a command line with its secrets masked.
+
+    A secret is also masked if it is a separate word after its option, as in `--password X`.
     """
     masked: list[str] = []
     for previous_word, word in zip(["", *command], command, strict=False):

@@ -1,10 +1,10 @@
-"""Checks whether another program on a host already uses the files, directories or ports that mesosctl wants to use.
+"""Checks whether another program on a host already uses the files, directories or ports that mesosctl needs.
 
-The things that mesosctl wants to use on a host are its `Claims`. Most of them need no check: the host has a record of
-the paths that already belong to mesosctl, and a free port cannot conflict. The remaining claims are inspected on the
-host by the shell functions in `facts/claim_conflicts.sh`.
+A `Claims` object lists the systemd units, files, directories and ports that mesosctl needs on one host. Most of these
+claims need no check. The host keeps a record of the paths that already belong to mesosctl, and a free port cannot
+conflict. The remaining claims are inspected on the host, by the shell functions in `facts/claim_conflicts.sh`.
 
-A foreign file, directory or listening process that is in the way is called an `Occupant`. This module only adds the
+An `Occupant` is another program's file, directory or listening process that is in the way. This module only adds the
 occupants to the host's `Facts`, the data that were gathered about the host. A later safety check refuses to change a
 host that has occupants.
 """
@@ -48,23 +48,29 @@ def add_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) 
 
 
 def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
-    """Inspect these claims on the host, and return its facts with the occupants that were found.
+    """Inspect these claims on the host, and return the host's facts with the occupants that were found.
 
-    If a port is in use by a service that mesosctl has installed, the listener is not an occupant. The port is then
-    added to `facts.ownership.own_ports`. `execute` runs a shell program on the host.
+    A port may be in use by a service that mesosctl itself has installed. That service is not an occupant, and its port
+    is added to `facts.ownership.own_ports`. `execute` runs a shell program on the host.
     """
     calls = [f"{shlex.join(call)}\n" for call in _list_inspection_calls(claims, facts)]
     if not calls:
         return replace(facts, occupants=())
 
+    # The shell program defines the inspection functions, and loads the host's record of mesosctl's paths with
+    # `open_state`. Then it calls the functions, which print their results as `KEY VALUE` lines.
     managed = " ".join(directory.path for directory in claims.directories)
     functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": managed}))
     answer = run_query([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
-    # The script reports a file as "marked" if it has mesosctl's header. Such a file belongs to mesosctl even if the
-    # host's record lacks it.
+    # The program prints a path under the key "marked" if the file has mesosctl's header comment. Such a file belongs to
+    # mesosctl even if the host's record lacks the path.
     own_paths = facts.ownership.paths.union(answer.all("marked"))
+    # A service counts as installed by mesosctl if its unit or init script belongs to mesosctl. `list_unit_paths`
+    # returns all paths at which a service's unit or init script could be.
     installed_services = {service for service in claims.units if own_paths.intersection(list_unit_paths(service))}
+
+    # `port.program` is the service for which mesosctl claims the port.
     holders = _parse_port_holders(answer)
     own_ports = {
         port.number
@@ -89,12 +95,15 @@ def _list_inspection_calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, 
     """
     recorded = facts.ownership.paths
     paths = [file.path for file in claims.files]
-    # `list_unit_paths` returns all paths at which a unit or an init script with the service's name could exist.
+    # Unless mesosctl has already written a service's unit, look for any other unit or init script with the same name.
     for service, unit in claims.units.items():
         if unit not in recorded:
             paths += list_unit_paths(service)
     yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
 
+    # `directory.entries` are patterns for the names that the service creates in the directory. The last argument lets
+    # the shell function search configuration files for the path. A directory that is found in those files is not
+    # reported.
     for directory in claims.directories:
         if directory.path not in recorded:
             yield (
@@ -121,6 +130,7 @@ def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValu
     `installed` has the services that mesosctl has already installed on the host. A file that already has exactly the
     right content does not count, because it would not be replaced.
     """
+    # For each existing file, the host has printed the path and then the SHA-256 digest of the content.
     digests = {path: text.split()[0] for path, text in answer.pairs("file")}
 
     # If mesosctl has not installed a service yet, its new unit would override any existing unit with the same name.
@@ -141,7 +151,10 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
     file_paths = {file.path for file in claims.files}
 
     def list_entries(kind: str, path: str) -> tuple[str, ...]:
-        """Return the names of one `kind` in a directory. Leave out claimed files, which are checked separately."""
+        """Return the names that the host has printed for a directory under the key `kind`.
+
+        The host separates the names with slashes. Claimed files are left out, because they are checked separately.
+        """
         listed = dict(answer.pairs(kind))[path].split("/")
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
@@ -152,6 +165,7 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
         # `data` has the entries that look like the service's own data, and `others` has all other entries.
         data, others = list_entries("own_names", directory.path), list_entries("other_names", directory.path)
         if data or others:
+            # `key` is the inventory setting with which the operator can choose another directory.
             yield ForeignDirectory(
                 service=directory.service,
                 path=directory.path,
@@ -163,7 +177,7 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
 
 
 def _is_writable(directory: Directory, status: str) -> bool:
-    """Return whether the owner that mesosctl wants for the directory could write to the existing directory.
+    """Return whether the user who should own the claimed directory could write to the directory as it is now.
 
     `status` has the existing directory's mode, owner and group, as in `drwxr-xr-x root root`.
     """
@@ -187,20 +201,25 @@ def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts
     `installed` has the services whose units mesosctl has written on this host.
     """
     unit = holder.unit.removesuffix(".service")
-    # The unit comes from an OS package that mesosctl has installed. The package has started the unit by itself, and
-    # mesosctl will disable it.
+    # The unit has the name of a Mesos OS package that mesosctl has installed. Such a package starts its own unit during
+    # the installation, and mesosctl will disable that unit.
     if unit in facts.mesos.packages:
         return True
     if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
-        # The holder is one of mesosctl's services. If it is not `service`, its port has been changed in the inventory,
-        # and this run will move it to the new port.
+        # The holder is one of mesosctl's services. It may be a different service than `service`, if the operator has
+        # reassigned the ports in the inventory. This run will then move the holder to its new port, so there is no
+        # conflict.
         return True
     in_own_container = holder.place == "container" and holder.program == service and service in facts.running
     return service in installed and (unit == service or in_own_container)
 
 
 def _find_foreign_listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
-    """Yield an occupant for each claimed port in `holders`. Only the port's first listener is reported."""
+    """Yield an occupant for each claimed port in `holders`. Only the port's first holder is reported.
+
+    An occupant's `key` is the inventory setting for the port. `is_replaceable` means that the holder is another
+    installation of the same service, and does not run in a container.
+    """
     for port in claims.ports:
         for holder in holders.get(port.number, [])[:1]:
             yield ForeignListener(

@@ -1,15 +1,16 @@
 """Runs one shell command on one host, and separates its output from everything else that the host prints.
 
-The command runs as root. It is sent to a sh on standard input, so no process list shows it. The command's own input is
-empty.
+The command runs as root. Its text is sent to the standard input of a shell, so that no process list shows the text. The
+command itself reads from /dev/null.
 
-Its output is framed by two marker lines, `NONCE begin` and `NONCE end STATUS`, where NONCE is a random word. Anything
-before the begin marker, such as the greeting of a login shell, is ignored. If the end marker is missing, the output was
-cut off.
+The command's output is framed by two marker lines, `NONCE begin` and `NONCE end STATUS`, where NONCE is a random word.
+Anything before the begin marker, such as the greeting of a login shell, is ignored. If the end marker is missing, the
+output was cut off.
 
-The caller may want the command's standard error separately. It cannot simply be read from the SSH session, because
+The caller may want the command's standard error separately. The SSH session's own error stream is no help, because
 successive commands share one session, and nothing in that stream shows where a command ends. So the command's errors
-are collected on the host, and printed on standard output after a third marker line, `NONCE errors`.
+are collected on the host. They are printed on standard output, between a third marker line, `NONCE errors`, and the end
+marker.
 """
 
 from __future__ import annotations
@@ -54,14 +55,22 @@ def run_command(
 
 
 def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
-    """Return the sh program that runs `command`, and prints its output and exit status between the marker lines."""
+    """Return the sh program that runs `command`, and prints its output and exit status between the marker lines.
+
+    The program sets PATH, changes to the home directory, and then defines and calls a function `main`. That function
+    prints the begin marker, runs the command in a subshell, and prints the end marker with the exit status. `main`
+    reads from /dev/null, so the command cannot consume the rest of the program from the shell's standard input.
+
+    With `joined`, the command's standard error is merged into its output.
+    """
     head = f"PATH={PATH}\nexport PATH\ncd\nmain() {{\nprintf '%s\\n' '{nonce} begin'\n"
     run = f"(eval {shlex.quote(command)})"
     end = f"printf '\\n%s %s\\n' '{nonce} end' $?"
     if joined:
         return f"{head}{run} 2>&1\n{end}\n}}\nmain </dev/null\n"
-    # The command's output goes to descriptor 3, which is the real standard output, and so arrives at once. The shell
-    # variable `rest` captures the errors and the end marker, which are printed afterwards.
+    # Keep the errors apart. `3>&1` makes descriptor 3 a copy of the real standard output. The command writes its output
+    # to that descriptor, so the output arrives at once. The shell variable `rest` captures the command's errors and the
+    # end marker. `rest` is printed last, after the errors marker.
     return (
         f"{head}{{ rest=$( {run} 2>&1 >&3 3>&-; {end}); }} 3>&1\n"
         f"printf '\\n%s\\n%s\\n' '{nonce} errors' \"$rest\"\n}}\nmain </dev/null; exit\n"
@@ -78,10 +87,11 @@ class _OutputParser:
         self._is_in_errors = False
         self.errors: list[str] = []
         self.empty = False
-        """Whether the last line was empty. An empty line is passed on only after another line has followed it.
+        """Whether the last line of output was empty, and has been held back.
 
-        The reason is that the wrapper prints a newline before the marker that follows the output. If the command's
-        output ends with a newline, this adds an empty line that is not part of the output.
+        `_wrap_command` prints a newline before the marker that follows the output. If the command's output already ends
+        with a newline, this adds an empty line that the command did not print. So an empty line is passed to `on_line`
+        only when more output follows. At the end, this flag therefore tells whether the output ended with a newline.
         """
         self.status: int | None = None
 

@@ -1,10 +1,11 @@
 """Builds the shell code for the "deep" facts about a host, which `mesosctl check` gathers before an installation.
 
-The ordinary facts describe only the host itself. The deep facts also cover its network. `deep_facts.sh` resolves the
-names of other hosts, and tries to connect to their ports. The script calls such a connection attempt a "knock".
-`prerequisites.sh` tests the package sources, and the folders in which services will keep data.
+The ordinary facts describe only the host itself. The deep facts also cover the host's network, and come from two
+scripts. `deep_facts.sh` resolves the names of other hosts, and tries to connect to their ports. In that script, such a
+connection attempt is called a "knock". `prerequisites.sh` tests the package sources, and the folders in which services
+will keep data. `render_script` returns the text of a script, preceded by assignments of shell variables.
 
-The code is appended to the shell program that gathers the ordinary facts. It reports each result with the shell
+The code is appended to the shell program that gathers the ordinary facts. The code reports each result with the shell
 function `tell KEY VALUE`.
 """
 
@@ -25,23 +26,23 @@ from mesosctl.templates.filters import sh
 
 
 def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -> str:
-    """Return the shell code that tests names, ports and root's SSH login.
+    """Return the shell code that tests the host's name lookups, its connections to other hosts, and root's SSH login.
 
     With `prerequisites`, the code also tests Python, disk space and package sources. The code must run after
-    facts/host.sh.
+    facts/host.sh, which gathers the ordinary facts.
     """
     connections = list(ports.list_outgoing_connections(cluster, host))
     hosts = (host, *(other for other, _ in connections))
-    # A host's name may be an address that works only for SSH from this machine, such as a public address. Other hosts
-    # never use such a name, so do not test it.
+    # The inventory may name a host by an address that works only for SSH from this machine, such as a public address.
+    # The other hosts never use such a name, so do not test whether they can resolve it.
     names = [peer.name for peer in hosts if not is_named_after_ssh_only_address(peer)]
     variables = {
         "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
         "knocks": "\n".join(f"{other.address} {port.number}" for other, port in connections),
     }
 
-    # The lookups and connection attempts run in the background. `prerequisites.sh` waits for them. Without that script,
-    # an explicit `wait` is needed.
+    # The lookups and connection attempts run in the background, and the program must wait for them. `prerequisites.sh`
+    # does that waiting. If that script is left out, a plain `wait` takes its place.
     rest = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
     return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + rest
 
@@ -71,14 +72,21 @@ def _build_prerequisites_query(cluster: Cluster, host: Host) -> str:
     settings.
     """
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.list_package_manager_variables(cluster)]
+    # `manager_proxy` is shell code that exports the proxy variables for the package manager, or `:` if there are none.
+    # `apt_conf` and `dnf_conf` are the proxy settings for apt and dnf, and `apt_name` is the name of apt's file.
+    # `from_epel` lists packages that the RHEL family has only in EPEL. `bundle` means that packages come from an
+    # offline bundle, so no package source is tested. `docker` means that the disk space for Docker's data is checked
+    # too.
     variables = {
         "manager_proxy": "; ".join(exports) or ":",
         "proxy_ca": "".join(cluster.proxy.authorities),
         "apt_name": package_managers.APT_CONF.rpartition("/")[2],
         "apt_conf": package_managers.render_apt_conf(cluster),
         "dnf_conf": package_managers.render_dnf_conf(cluster),
-        # The script always tests the URL in `repositories`. It tests the URL in `without_apt` only if the distribution
-        # has no Docker package, because only then does `docker.source: auto` use Docker's repository.
+        # The inventory's `docker.source` says where Docker comes from. The value `docker` always uses Docker's own
+        # repository, so its URL goes into `repositories`, which the script always tests. The value `auto` uses that
+        # repository only if the distribution has no Docker package. The URL then goes into `without_apt`, which the
+        # script tests only on such distributions.
         "repositories": _get_docker_repository(cluster, host, "docker"),
         "without_apt": _get_docker_repository(cluster, host, "auto"),
         "from_epel": " ".join(acme_packages(cluster)) if host.has(Role.INGRESS) else "",

@@ -1,22 +1,22 @@
 """The drift check, which finds out where the hosts differ from their desired state.
 
-The desired state consists of *resources*, such as files, packages and services. They are applied in *stages*, such as
-ZooKeeper and then the masters. A `Step` is a stage together with the function that computes the stage's resources from
-the cluster and from a host's facts.
+The desired state consists of *resources*, such as files, packages and services. A *run* of mesosctl applies them in
+*stages*, such as ZooKeeper and then the masters. A `Step` is a stage together with a function that computes the
+stage's resources. That function takes the description of the cluster, and the facts that were gathered about a host.
 
 One read-only shell program on each host checks the resources of all stages at once. The result for one stage on one
-host is a `StageFinding`. A dry run only reports the findings. A real run uses them to skip hosts: it applies each stage
-only to the hosts that differ in that stage.
+host is a `StageFinding`. A dry run only reports the findings. A real run uses the findings to skip hosts: it applies
+each stage only to the hosts that differ in that stage.
 
 Applying a stage needlessly only costs time, but wrongly skipping a stage would report a false success. So a finding
 that a stage is up to date expires if any of these things happens:
 
-- The run replaces the cluster or the host's facts, so that the stage's resources may be different now.
-- A program may have written to the host. A package or a command can change things that no resource describes.
+- The run gets a new description of the cluster, or new facts about the host. The stage's resources may then differ.
+- The run may have changed the host. Installing a package or running a command can affect other stages' resources.
 - The stage requires a service to be ready, and a service has changed on any host. The required service may depend on
   the changed service.
-- The finding is too old. The run has a lock on each host, which expires unless a program runs on that host and renews
-  it. So a host must not be skipped for too long.
+- The finding is too old. The run has a lock on each host, and only a program that runs on the host renews that lock.
+  If a host were skipped for too long, its lock would run out.
 
 When a finding has expired, the host is checked again. Findings are never kept from one run to the next.
 """
@@ -40,7 +40,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
 CHECKS_PER_LOCK = 6
-"""A finding expires after the duration of a host's lock divided by this number, which is five minutes by default."""
+"""A finding expires after a sixth of the time for which a host's lock lasts. By default that is five minutes."""
 
 
 @frozen(kw_only=True)
@@ -69,7 +69,7 @@ class StageFinding:
     """A result for each of the stage's resources. It is empty if the stage has no resources for this host."""
     notes: Sequence[str] = ()
     differs: bool = False
-    """Whether applying the stage would have anything to do. It is also true if the check could not tell."""
+    """Whether the stage needs to be applied to the host. This is also true if the check has failed or was cut short."""
     notified: frozenset[str] = frozenset()
     """The services that the stage's changes would restart."""
     awaits_service: bool = False
@@ -79,7 +79,10 @@ class StageFinding:
 
 
 class DriftCheck:
-    """Finds the hosts that each step of a run has to change. Steps are identified by their position in the list."""
+    """Finds the hosts that each step of a run has to change.
+
+    Steps are identified by their position in `steps`. `mode.write` is true in a real run, and false in a dry run.
+    """
 
     def __init__(self, run: ApplyingRun, steps: Sequence[Step], mode: Mode) -> None:
         self._run = run
@@ -106,9 +109,10 @@ class DriftCheck:
         hosts = [host for host in run.alive if findings[host.name].results]
         names_to_change = {host.name for host in hosts if self._needs_applying(findings[host.name])}
 
-        # The stage may belong to a replicated service, such as ZooKeeper, whose hosts have `role`. If one of these
-        # hosts needs the stage, include all of them, because one may restart only if the others are healthy at that
-        # moment. `cluster` may have other roles than the run began with, and a role in either counts.
+        # The stage may belong to a replicated service, such as ZooKeeper, that runs on all hosts with `role`. If any
+        # host needs the stage, include all hosts with that role. A replica may restart only if the other replicas are
+        # healthy at that moment, so they must be contacted too. A host's roles may have changed during the run. `host`
+        # has the original roles and `cluster` has the current roles, so test both.
         role = stage.quorum_role or stage.rolling_role
         if names_to_change and role:
             names_to_change |= {host.name for host in hosts if host.has(role) or cluster.host(host.name).has(role)}
@@ -138,7 +142,7 @@ class DriftCheck:
         if finding.awaits_service and checked_state.service_changes != run.service_changes:
             return False
 
-        # The host's lock lasts slightly longer than `host_timeout`.
+        # The host's lock lasts slightly longer than `host_timeout`, so that option stands in for the lock's duration.
         is_recent = time.monotonic() - checked_state.time < run.options.host_timeout / CHECKS_PER_LOCK
         return is_recent and checked_state.writes == run.writes[host.name]
 
@@ -160,24 +164,25 @@ class DriftCheck:
         for later in self._list_steps_worth_checking(host, first + 1, cluster):
             by_step[later] = self._compute_resources(host, later, state)
 
-        # `self._mode.write` is set in a real run. The check itself must never write, so it uses a read-only mode.
+        # The check must never write, even in a real run. `before_writing` tells the program that a real run will
+        # follow, so that it also reports services that need no change but are not ready.
         mode = Mode(write=False, before_writing=True) if self._mode.write else self._mode
-        # Do not ask the members of a quorum which of them is the leader. Applying the stage asks that anyway, just
-        # before any of them is restarted.
+        # The program could ask each replica of a service, such as ZooKeeper, whether it is the leader. That is
+        # unnecessary here, because the replicas are asked again when the stage is applied, just before the restarts.
         mode = replace(mode, asks_members=False)
         resources = list(chain.from_iterable(by_step.values()))
         stage_name = self._steps[first].stage.name
         reader, error = run.check_stages(host, stage_name, resources, mode, self._notified[host.name])
 
-        # In a real run, ignore a resource whose check has failed, because applying an earlier stage may remove the
-        # cause. Otherwise the resource will fail again when it is applied.
+        # In a real run, a failed check of a resource is not an error yet, because applying an earlier stage may remove
+        # the cause. If the cause remains, the resource will fail again when it is applied.
         if self._mode.write and reader.failed:
             error = None
         findings.update(_split_into_findings(by_step, reader, state, error))
 
-        # Decide which stage reports the error. A real run must stop using the host at once, so it uses the first stage.
-        # In a dry run, the stage that was cut short already has the error. If no stage was cut short, the first stage
-        # gets the error.
+        # Decide which stage reports the error. A real run must stop using the host at once, so the error goes to the
+        # first of the checked stages. In a dry run, `_split_into_findings` has already given the error to the stage
+        # that was cut short. If no stage was cut short, the first stage gets the error.
         has_failed_stage = any(finding.error for finding in findings.values())
         if error and (self._mode.write or not has_failed_stage):
             findings[first] = replace(findings[first], results=_mark_skipped(by_step[first]), error=error)
@@ -196,8 +201,8 @@ class DriftCheck:
     def _compute_resources(self, host: Host, position: int, state: RunState) -> Sequence[Resource]:
         """Return a step's resources, in the order in which they would be applied.
 
-        A real run restarts the services of other software last, so it moves the resources that concern such services to
-        the end.
+        A step may restart a service that mesosctl has not installed. A real run does such restarts last, so their
+        resources are moved to the end.
         """
         resources = self._steps[position].resources(state.cluster, state.cluster.host(host.name), state.facts)
         return sorted(resources, key=concerns_foreign_service) if self._mode.write else resources
@@ -228,6 +233,7 @@ def _split_into_findings(
 
         results = [reader.results[index] for index in indices if index in reader.results]
         is_checked = len(results) == len(resources) and all(result.status is not Status.FAILED for result in results)
+        # The status PENDING means that applying the resource would change the host.
         pending = [item for item, result in zip(resources, results, strict=False) if result.status is Status.PENDING]
         # An "unfinished" resource needs no change, but a real run would still have work to do for it, such as deleting
         # a leftover file.

@@ -1,7 +1,7 @@
 """Recognises why something failed on a host, and builds an error with advice on what to do about it.
 
-A "cause" is a short id such as `no-space`, which also appears in reports. The table `KNOWN_CAUSES` lists, for each
-cause, the messages by which it can be recognised, and the advice ("fix") for the user.
+A "cause" is a short id such as `no-space`, which also appears in reports. A "fix" is the advice for the user. The table
+`KNOWN_CAUSES` lists the typical error messages and the fix for each cause.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 _CAUSES_WITH_COMMAND_IN_FIX = (KEEPS_EXITING, "not-installed")
-"""The causes whose fix tells the user to run a command. The fix has the placeholder `{command}` for its name."""
+"""The causes whose fix tells the user to run a mesosctl command. `{command}` in the fix stands for that command."""
 
 KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -98,15 +98,16 @@ KNOWN_CAUSES: tuple[tuple[str, tuple[str, ...], str], ...] = (
 )
 """Each row has a cause's id, the texts that the host's tools print in that case, and the fix.
 
-The first matching row is used. A row without texts is for a cause that mesosctl's own shell programs detect, and report
-by its id.
+The first matching row is used. Some causes are detected by mesosctl's own shell programs, which report the id directly.
+The rows for those causes have no texts.
 """
 
 
 def classify_failure(host: str, result: Result) -> TransportError:
     """Return the error for a resource, such as a file, a package or a service, that has failed on a host.
 
-    For a service, the error quotes the line of its log that explains the failure.
+    If no known cause matches, the error has the general cause `resource`, and no fix. For a service, the error quotes
+    the log line that explains the failure.
     """
     cause, fix = _match_cause(result.message, result.cause) or ("resource", None)
     message = result.message
@@ -120,9 +121,9 @@ def classify_failure(host: str, result: Result) -> TransportError:
 def make_lock_error(host: str, reason: str, reported_cause: str = "", holder: str = "") -> TransportError:
     """Return the error for a host that could not be locked.
 
-    mesosctl locks a host before it changes it. If another run of mesosctl has the lock, `holder` describes that run.
-    Otherwise the lock file could not be written. In that case `reason` is the host's message, and `reported_cause` is
-    the id of the cause if the host has reported it.
+    mesosctl locks each host before changing the host. If another run of mesosctl has the lock, `holder` describes that
+    run. If `holder` is empty, locking has failed for another reason, such as a full disk. `reason` is then the error
+    message, and `reported_cause` is the id of the cause, if known.
     """
     if holder:
         return LockedError(host, Holder.parse(holder))
@@ -155,10 +156,10 @@ def make_crash_loop_error(host: str, service: str, error_lines: Sequence[str]) -
 
 
 def _add_reason_from_log(message: str, error_lines: Sequence[str]) -> str:
-    """Append the log line that best explains a failure to the first line of `message`, and return the new message.
+    """Return `message` with the error lines of a service's log added.
 
-    `error_lines` are the error lines of the log. A line that matches a known cause is preferred. The remaining lines
-    are added at the end of the message.
+    The error line that best explains the failure is appended to the message's first line. A line that matches a known
+    cause is preferred for this. The other error lines are added below the message.
     """
     reason_line = find_reason_line([line for line in error_lines if _match_cause(line)] or error_lines)
     first_line, *other_lines = message.splitlines()

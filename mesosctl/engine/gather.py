@@ -63,7 +63,11 @@ TOPICS = {
     "disks": disks,
     "proxy": proxy,
 }
-"""The modules of the package `facts` that have a `.sh` file of the same name, and that supply variables for it."""
+"""The modules of the package `facts` whose script needs shell variables.
+
+Each module has a script of the same name, such as `docker.sh`. The module's function `variables` returns the values for
+that script.
+"""
 _FINAL_SCRIPTS = ("identity", "authorities", "record")
 """The `.sh` files that come last in the program, and need no variables of their own."""
 
@@ -78,20 +82,20 @@ def gather(
     prerequisites: bool = True,
     awaited: LockWaitCallback = ignore_progress,
 ) -> Facts:
-    """Run the facts program on a host, and return its facts. `execute` runs a shell program on that host.
+    """Run the facts program on a host, and return the host's facts. `execute` runs a shell program on that host.
 
-    A command that will change the host passes a `lock`, and the program then locks the host first. If it has to wait
-    for the lock, the callback `awaited` is called with a description of the lock's holder.
+    A command that will change the host passes a `lock`, and the program then locks the host first. `awaited` is a
+    callback. It is called if the program has to wait for the lock, and gets a description of the lock's holder.
 
-    Some facts are costly, and are only gathered on request. They form the groups of the enum `Extra`:
+    Some facts are costly, and are only gathered on request. The enum `Extra` divides these facts into groups:
 
     - PREFLIGHT, the results of network tests, is gathered with `deep`.
     - OCCUPANTS, the other programs that use mesosctl's files or ports, is also gathered with `deep`.
     - PREREQUISITES, such as free disk space, is gathered only if both `deep` and `prerequisites` are true.
-    - PACKAGES is never gathered here.
+    - PACKAGES, a prediction of what installing packages would change, is never gathered here.
 
     The groups that were not gathered are marked as missing in the result. Raises TransportError if the host could not
-    be locked, or if its output is incomplete.
+    be locked, or if the program's output is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
@@ -105,7 +109,7 @@ def gather(
         raise make_connection_lost_error(host.name)
 
     gathered = reader.build_facts()
-    # Record when the host's certificates expire, so that the command can warn about them at its end.
+    # Record when the host's certificates expire, so that the command can print a warning before it exits.
     certificate_ends.record_expiries(host.name, gathered.certificates)
     if deep:
         omitted = (Extra.PACKAGES,) if prerequisites else (Extra.PACKAGES, Extra.PREREQUISITES)
@@ -156,9 +160,10 @@ class FactsReader(PrintedValues):
         self._on_lock_wait = on_lock_wait
         self._asked_at = time.time()
         self.clock = self.clock_uncertainty = 0.0
-        """The host's clock is ahead of this machine's by between `clock` and `clock + clock_uncertainty` seconds.
+        """How far the host's clock is ahead of this machine's, in seconds.
 
-        The values are valid only if this reader was created before the program was sent.
+        The true difference lies between `clock` and `clock + clock_uncertainty`. The uncertainty is the time from the
+        creation of this reader until the host's answer, so create the reader before sending the program.
         """
 
     @property
@@ -167,10 +172,10 @@ class FactsReader(PrintedValues):
         return self.first("lock").partition(" ")[2]
 
     def add_line(self, line: str) -> None:
-        """Store a line of the program's output. Lines with two of the keys must also be handled immediately.
+        """Store a line of the program's output, and react at once to the keys `awaited` and `clock`.
 
-        The key `awaited` says that the program is waiting for the host's lock, and the user should learn that at once.
-        The key `clock` has the host's time, which must be compared with this machine's time on arrival.
+        A line with `awaited` says that the program is waiting for the host's lock, and the user should be told now. A
+        line with `clock` has the host's time, which must be compared with this machine's time when the line arrives.
         """
         super().add_line(line)
         if line.startswith(f"{self._prefix}awaited "):
@@ -266,8 +271,8 @@ class FactsReader(PrintedValues):
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
-            # `identity` says which cluster the host belongs to. `record` has the host's copy of the cluster's list of
-            # hosts and of its secrets.
+            # `identity` says which cluster the host belongs to. `record` is what the host stores about that cluster:
+            # the list of hosts, and the cluster's secrets.
             identity=identity.read(self),
             record=record.read(self),
         )
@@ -284,8 +289,8 @@ def _detect_family(os_id: str, like: str) -> str:
 def _choose_package_manager(family: str, installed: list[str]) -> str:
     """Return the installed package manager that belongs to the OS family, or else any installed package manager.
 
-    A host may also have the other family's package manager, for example dnf on Debian, without using it for its own
-    packages.
+    The family matters because a host may have both kinds installed. For example, a Debian host may have dnf, although
+    its own packages are managed by apt.
     """
     wants_apt = family == "debian"
     native = [name for name in installed if (name == "apt") == wants_apt]
@@ -313,13 +318,16 @@ def parse_listener(value: str) -> ListeningPort:
 
 
 def _load_per_cpu(value: str) -> float:
-    """Return the load per processor from `LOAD PROCESSORS` of deep_facts.sh, or 0 if the host did not report both."""
+    """Return the load per processor, or 0 if it is unknown.
+
+    `value` has the load average and the number of processors, as in `1.50 4`.
+    """
     load, _, processors = value.partition(" ")
     return float(load) / int(processors) if processors.isdigit() and int(processors) else 0.0
 
 
 def _parse_mount(value: str) -> tuple[str, Mount]:
-    """Parse `OPTIONS POINT DIRECTORY` from prerequisites.sh into the directory and the mount that contains it."""
+    """Parse `OPTIONS MOUNT_POINT DIRECTORY`, and return the directory and the mount that contains the directory."""
     options, point, directory = value.split(" ", 2)
     return directory, Mount(point, frozenset(options.split(",")))
 

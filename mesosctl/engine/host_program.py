@@ -48,8 +48,9 @@ class HostProgram:
         `lock` keeps other operators away from the host. The program takes or renews that lock, and releases it at the
         end if `unlock` is true.
 
-        A dry run may consist of several programs, and leaves no trace on the host. `dirty` therefore tells this program
-        the names of the services that the earlier programs would have restarted.
+        `dirty` has the names of services that are due for a restart, and is needed only in a dry run. A real run notes
+        pending restarts on the host, where its later programs find them. A dry run must not write to the host, so the
+        caller passes the names from each program to the next.
 
         The last three arguments are progress callbacks. `started` and `finished` are called when the work on a resource
         begins and ends. `awaited` is called if the program has to wait for the lock.
@@ -79,7 +80,7 @@ class HostProgram:
         """
         reader = self.reader
         execute(self._program, reader.read_line)
-        # If the program could not take the host's lock, the reader has the error message.
+        # `reader.locked` is an error message. It is set if the program could not take the host's lock.
         if reader.locked:
             raise make_lock_error(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:

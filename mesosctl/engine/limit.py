@@ -18,6 +18,7 @@ from mesosctl.model import LISTED_ROLES, DeclaredCluster, Host, Role
 from mesosctl.support.frozen import frozen
 
 _ROLES = {"slave": Role.AGENT, **{role.value: role for role in LISTED_ROLES}}
+"""The roles by the names that `--limit` accepts. `slave` is Mesos' old word for an agent."""
 
 
 @frozen()

@@ -1,12 +1,14 @@
 """The locks that allow only one operation at a time on a cluster.
 
-There are two kinds. The control machine, where mesosctl runs, has a file lock. The kernel releases the file lock when
-the mesosctl process exits. In addition, every host has a lock with an owner and an expiry time. mesosctl works on a
-host by sending shell programs to it, and these programs take and renew the host's lock (resources/lock.sh).
+There are two kinds of lock. The first is a file lock on the control machine, which is the machine that runs mesosctl.
+The kernel releases the file lock when the mesosctl process exits. The second is a lock on every host, with an owner and
+an expiry time. mesosctl works on a host by sending shell programs to the host, and these programs take and renew the
+host's lock (resources/lock.sh).
 
-A run (one execution of mesosctl) that is killed leaves its locks on the hosts. The next run from the same control
-machine takes those locks over at once: having got the file lock, it knows that the earlier run is dead. A lock from
-another control machine is respected until it expires, or until `mesosctl unlock` releases it.
+A run is one execution of mesosctl. A run that is killed leaves its locks on the hosts. The next run from the same
+control machine takes those locks over at once. This is safe because the new run holds the file lock, which proves that
+the earlier run is dead. A lock from another control machine is respected until it expires, or until `mesosctl unlock`
+releases it.
 """
 
 from __future__ import annotations
@@ -35,9 +37,9 @@ from mesosctl.resources.reader import ignore_progress
 from mesosctl.transport import TransportError
 
 _CAUSES_WHILE_RUNNING = ("interrupted", "timeout", "connection-lost")
-"""The causes of a failure after which the program may still be running on the host.
+"""The values of `TransportError.cause` after which our shell program may still be running on the host.
 
-Such a program releases the host's lock itself when it ends.
+In these cases, the shell program itself releases the host's lock when it exits.
 """
 _CAUSES_BEFORE_START = (
     "sudo-password",
@@ -47,11 +49,11 @@ _CAUSES_BEFORE_START = (
     "password-expired",
     "account-expired",
 )
-"""The causes of a failure that happens before the program starts, and so before it could take the host's lock."""
+"""The values of `TransportError.cause` which mean that our shell program never started, and so took no lock."""
 
 
 class LocalLock:
-    """The file lock that the control machine has for one cluster, held from construction until `release`.
+    """The control machine's file lock for one cluster. The lock is held from construction until `release`.
 
     The constructor raises RefusedError if another process of this machine holds the lock.
     """
@@ -110,13 +112,14 @@ class ClusterLock:
     ) -> None:
         self._local = LocalLock(cluster, run_id, action)
         self.on_host = make_host_lock(cluster, run_id, action, seconds)
-        """The owner and duration of our lock, as a shell program needs them to take the lock on a host."""
+        """The owner and duration of our lock on the hosts. A shell program needs these values to take the lock."""
         self.warn = warn
         self.hosts: dict[str, Host] = {}
         """The hosts that may still have our lock, by name. These hosts must be unlocked at the end."""
         self.held: set[str] = set()
-        """The names of the hosts that certainly have our lock. An operation that reboots a host removes the host's
-        name.
+        """The names of the hosts that certainly have our lock.
+
+        A reboot drops a host's lock, so an operation that reboots a host removes the host from this set.
         """
         self._lost_on = ""
         """The name of the host on which our lock was found to be lost, or ""."""
@@ -126,10 +129,10 @@ class ClusterLock:
         """Yield the lock description for one shell program on `host`, and record afterwards whether the host is locked.
 
         The body of the `with` runs the program. `unlock` says that the program releases the lock when it ends. The
-        outcome is recorded in `hosts` and `held`.
+        outcome is recorded in `self.hosts` and `self.held`.
 
-        Our lock is "lost" if a program finds that it has been removed or taken over. Once that has happened on any
-        host, this method raises TransportError for every host, so the operation changes nothing more.
+        Our lock is "lost" if a program finds that the lock has been removed or taken over. After a loss on any host,
+        this method raises TransportError for every host, so that the operation changes nothing more.
         """
         if self._lost_on:
             raise make_lock_error(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
@@ -141,6 +144,7 @@ class ClusterLock:
         self.held.discard(host.name)
 
         try:
+            # `held` tells the program that our lock should already be there. A missing lock then counts as lost.
             yield replace(self.on_host, held=was_held)
         except TransportError as error:
             if error.cause == LOCK_LOST:
@@ -160,9 +164,9 @@ class ClusterLock:
             self.held.add(host.name)
 
     def warn_of_waiting(self, host: Host, holder: str) -> None:
-        """Tell the operator that we are waiting for a program that an interrupted run has left running on `host`.
+        """Tell the operator that we are waiting for an interrupted run, whose shell program still runs on `host`.
 
-        `holder` is the line in which the host describes that run.
+        `holder` is the description of that run, as the host has printed it.
         """
         leftover = Holder.parse(holder)
         self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
@@ -173,8 +177,10 @@ class ClusterLock:
 
 def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: int) -> Lock:
     """Return the description of the lock that a run of this process takes on each host."""
-    # The file lock lies in the cluster's state folder. A run with another state folder does not share the file lock,
-    # and so must count as another control machine. Otherwise it would take over the host locks of a live run.
+    # A run takes over the host locks of its own control machine, because the file lock proves that their owner is dead.
+    # But the file lock lies in the state folder, which holds mesosctl's local files for the cluster. Two runs with
+    # different state folders do not exclude each other. So the file lock's path is part of the machine's id, and such
+    # runs count as coming from different machines.
     lock_path_hash = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
     machine = f"{_compute_machine_id()}-{os.getuid()}-{lock_path_hash}"
     return Lock(
@@ -190,8 +196,8 @@ def make_host_lock(cluster: DeclaredCluster, run_id: str, action: str, seconds: 
 def build_unlock_script(run_id: str) -> str:
     """Return shell code that releases a run's lock on a host.
 
-    If a program of that run is still working on the host, the code leaves the release to that program. It then prints a
-    `held_by` line that describes the run.
+    A program of that run may still be working on the host, and will release the lock when it exits. In that case the
+    returned code keeps the lock, and only prints a `held_by` line that describes the run.
     """
     return f"unlock {shlex.quote(run_id)}\n"
 
@@ -199,7 +205,7 @@ def build_unlock_script(run_id: str) -> str:
 def is_running_here(holder: Holder) -> bool:
     """Return whether the holder of a host's lock is another mesosctl process that is still running on this machine.
 
-    That process may belong to another user, or use another state folder.
+    The file lock does not rule this out, because that process may belong to another user, or use another state folder.
     """
     if not holder.client or not holder.control_machine.startswith(f"{_compute_machine_id()}-"):
         return False

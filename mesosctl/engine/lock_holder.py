@@ -1,8 +1,8 @@
 """Describes who holds the lock on a host, and builds the messages for a run that finds hosts locked.
 
-A run is one execution of mesosctl. It locks each host that it changes, so that two operators cannot change a host at
-once (see `lock.py`). If a host is already locked, the shell function `say_holder` in resources/lock.sh prints a line
-about the holder. `Holder.parse` reads that line.
+A run is one execution of mesosctl. A run changes hosts by sending shell programs to them. It locks each host first, so
+that two operators cannot change a host at once (see `lock.py`). If a host is already locked, the shell program prints a
+line about the holder. `Holder.parse` reads that line.
 """
 
 from __future__ import annotations
@@ -42,12 +42,16 @@ class Holder:
     action: str = ""
     """What the run does, such as "bootstrap"."""
     program: int | None = None
-    """The PID of the run's shell program on the host, if one is still running."""
+    """The PID of the run's shell program on the host, or None if no such program is running."""
     step: str = ""
     """What that shell program is working on, such as a package or a service."""
 
     @classmethod
     def parse(cls, text: str) -> Holder:
+        """Parse the line that `say_holder` in resources/lock.sh prints.
+
+        The line has nine fields, separated by `|`. The lock's age and its remaining time are in seconds.
+        """
         run, control_machine, client, age, remaining, program, owner, action, step = text.strip().split("|", 8)
         return cls(
             run=run,
@@ -97,7 +101,10 @@ def group_by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]
 
 
 def describe_locks(holders: Mapping[str, Holder]) -> str:
-    """Return a line for each run that holds locks, and lines for the first few hosts on which a program still runs."""
+    """Return a message that lists the locked hosts, with one line for each run that holds locks.
+
+    Further lines list the first few hosts on which a shell program is still running.
+    """
     lines = [
         f"{host_list(names, 60)} {'is' if len(names) == 1 else 'are'} locked by {holder}"
         for holder, names in group_by_run(holders)
@@ -110,10 +117,11 @@ def describe_locks(holders: Mapping[str, Holder]) -> str:
 
 
 def make_locked_refusal(holders: Mapping[str, Holder], control_machine: str) -> RefusedError:
-    """Return the error for a run that finds hosts locked. `control_machine` is the id of that run's machine.
+    """Return the error for the current run, which has found hosts locked. `control_machine` is this machine's id.
 
-    Normally a run takes over the locks that its own machine has left. It fails to do so only while a program of an
-    interrupted run is still working on the host. So if all locks come from `control_machine`, the advice is to wait.
+    A run normally takes over the locks that earlier runs from the same machine have left. Such a lock is only in the
+    way while the earlier run's shell program is still working on the host. So if all locks come from this machine, the
+    advice is to wait.
     """
     is_leftover = all(holder.control_machine == control_machine for holder in holders.values())
     return RefusedError(describe_locks(holders), fix=WAIT_ADVICE if is_leftover else UNLOCK_ADVICE)

@@ -1,11 +1,11 @@
 """Checks that a host still accepts SSH logins after its packages have changed.
 
-An upgraded library can break sshd while mesosctl's existing connection keeps working. So after a package change, a
-second login is tried while the first is still open. If the second login fails, the host has "lost its login", and no
-packages are changed on any further host.
+An upgraded library can break sshd while mesosctl's existing connection keeps working. So after a package change,
+mesosctl tries a new login while the existing connection is still open. If the new login fails, the host has "lost its
+login", and no packages are changed on any further host.
 
-Hosts are changed in parallel, so a bad upgrade could still break many at once. To prevent that, one host goes first,
-and similar hosts wait until it has passed this check.
+Hosts are changed in parallel, so a bad upgrade could still break many hosts at once. To prevent that, one host goes
+first, and similar hosts wait until the first host has passed this check.
 
 In this module, `run` holds the connections, the facts gathered from each host, and the report of results. A "resource"
 is one piece of desired state, such as a list of installed packages.
@@ -30,10 +30,11 @@ PROGRAM_TIMEOUT = 60.0
 
 
 def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
-    """Split the hosts into a first group and, if any hosts have to wait for that group, a second group.
+    """Split the hosts into one or two groups, called waves, which are changed one after the other.
 
-    A host has to wait if installing its packages may upgrade libraries, and a similar host precedes it in `hosts`.
-    Hosts are similar if they have the same OS version and expect the same upgrades. `resources` is keyed by host name.
+    A host goes into the second wave if installing its packages may upgrade libraries, and a similar host is already in
+    the first wave. Hosts are similar if they have the same OS version and expect the same upgrades. `resources` is
+    keyed by host name.
     """
     first: list[Host] = []
     waiting: list[Host] = []
@@ -42,14 +43,15 @@ def split_into_waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Se
     for host in hosts:
         facts = run.facts.get(host.name)
         has_packages = bool(_select_package_resources(resources[host.name]))
-        # `facts.packages` predicts which packages the installation would upgrade. It is an optional (`Extra`) fact, and
-        # without it no risk is known.
+        # `facts.packages` predicts which packages the installation would upgrade. This prediction is gathered only on
+        # request, and `Extra.PACKAGES.is_in` says whether it is there. A host without a prediction does not wait.
         if not has_packages or not facts or not Extra.PACKAGES.is_in(facts):
             first.append(host)
             continue
 
-        # Debian's packages declare which libraries they work with, so on Debian only a known upgrade is a risk. On the
-        # RHEL family, a package with unknown effects ("unforeseen") is a risk too.
+        # `unforeseen` has the packages whose effects could not be predicted. They are a risk only on the RHEL family.
+        # Debian's packages declare which library versions they work with, so on Debian only a predicted upgrade is a
+        # risk.
         is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
         os_and_upgrades = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
         if is_at_risk and os_and_upgrades in seen_os_and_upgrades:
