@@ -59,8 +59,8 @@ def inspect_claims(claims: Claims, host: str, facts: Facts, execute: Execute) ->
 
     # The shell program defines the inspection functions, and loads the host's record of mesosctl's paths with
     # `open_state`. Then it calls the functions, which print their results as `KEY VALUE` lines.
-    managed = " ".join(directory.path for directory in claims.directories)
-    functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": managed}))
+    claimed_directories = " ".join(directory.path for directory in claims.directories)
+    functions = without_comments(render_script("facts/claim_conflicts.sh", {"managed": claimed_directories}))
     answer = run_query([functions, "open_state\n", *calls], host, execute, PrintedValues)
 
     # The program prints a path under the key "marked" if the file has mesosctl's header comment. Such a file belongs to
@@ -147,7 +147,7 @@ def _find_foreign_files(claims: Claims, installed: set[str], answer: PrintedValu
 
 def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
     """Yield the claimed directories that already have content, and that do not belong to mesosctl."""
-    modes = dict(answer.pairs("directory"))
+    status_by_path = dict(answer.pairs("directory"))
     file_paths = {file.path for file in claims.files}
 
     def list_entries(kind: str, path: str) -> tuple[str, ...]:
@@ -159,7 +159,7 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
         return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
 
     for directory in claims.directories:
-        if directory.path not in modes:
+        if directory.path not in status_by_path:
             continue
 
         # `data` has the entries that look like the service's own data, and `others` has all other entries.
@@ -172,7 +172,7 @@ def _find_foreign_directories(claims: Claims, answer: PrintedValues) -> Iterator
                 key=directory.key,
                 data=data,
                 others=others,
-                is_writable=_is_writable(directory, modes[directory.path]),
+                is_writable=_is_writable(directory, status_by_path[directory.path]),
             )
 
 

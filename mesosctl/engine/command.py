@@ -63,16 +63,16 @@ def _wrap_command(command: str, nonce: str, *, joined: bool) -> str:
 
     With `joined`, the command's standard error is merged into its output.
     """
-    head = f"PATH={PATH}\nexport PATH\ncd\nmain() {{\nprintf '%s\\n' '{nonce} begin'\n"
-    run = f"(eval {shlex.quote(command)})"
-    end = f"printf '\\n%s %s\\n' '{nonce} end' $?"
+    program_start = f"PATH={PATH}\nexport PATH\ncd\nmain() {{\nprintf '%s\\n' '{nonce} begin'\n"
+    run_in_subshell = f"(eval {shlex.quote(command)})"
+    print_end_marker = f"printf '\\n%s %s\\n' '{nonce} end' $?"
     if joined:
-        return f"{head}{run} 2>&1\n{end}\n}}\nmain </dev/null\n"
+        return f"{program_start}{run_in_subshell} 2>&1\n{print_end_marker}\n}}\nmain </dev/null\n"
     # Keep the errors apart. `3>&1` makes descriptor 3 a copy of the real standard output. The command writes its output
     # to that descriptor, so the output arrives at once. The shell variable `rest` captures the command's errors and the
     # end marker. `rest` is printed last, after the errors marker.
     return (
-        f"{head}{{ rest=$( {run} 2>&1 >&3 3>&-; {end}); }} 3>&1\n"
+        f"{program_start}{{ rest=$( {run_in_subshell} 2>&1 >&3 3>&-; {print_end_marker}); }} 3>&1\n"
         f"printf '\\n%s\\n%s\\n' '{nonce} errors' \"$rest\"\n}}\nmain </dev/null; exit\n"
     )
 

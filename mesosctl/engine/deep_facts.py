@@ -43,8 +43,8 @@ def build_program(cluster: Cluster, host: Host, *, prerequisites: bool = True) -
 
     # The lookups and connection attempts run in the background, and the program must wait for them. `prerequisites.sh`
     # does that waiting. If that script is left out, a plain `wait` takes its place.
-    rest = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
-    return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + rest
+    final_part = _build_prerequisites_query(cluster, host) if prerequisites else "wait\n"
+    return render_script("engine/deep_facts.sh", variables) + _build_root_login_query(cluster) + final_part
 
 
 def build_knock_program(targets: Iterable[tuple[str, int]]) -> str:

@@ -136,8 +136,8 @@ def _match_cause(message: str, reported_cause: str = "") -> tuple[str, str] | No
 
     A row matches if its id is `reported_cause`, or if one of its texts occurs in `message`.
     """
-    for cause, signs, fix in KNOWN_CAUSES:
-        if cause == reported_cause or any(sign.lower() in message.lower() for sign in signs):
+    for cause, texts, fix in KNOWN_CAUSES:
+        if cause == reported_cause or any(text.lower() in message.lower() for text in texts):
             return cause, fix.format(command="bootstrap")
     return None
 
