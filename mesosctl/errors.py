@@ -33,9 +33,9 @@ class Severity(StrEnum):
     """How serious a problem in a cluster or in its inventory is."""
 
     OK = "ok"
-    """Not a problem. Only `mesosctl check` uses it, because it also reports the checks that passed."""
+    """Not a problem. This value exists for `mesosctl check`, which also reports the checks that passed."""
     WARNING = "warning"
-    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
+    """The cluster will work, or `mesosctl bootstrap` will fix the problem, but the operator should know about it."""
     ERROR = "error"
     """A serious problem: for example, the cluster does not work, the inventory is invalid, or a run would lose data."""
 

@@ -1,4 +1,4 @@
-"""The Ansible action `mesosctl_chapters`, which applies components to a host over Ansible's connection.
+"""The Ansible action `mesosctl_chapters`, which installs and configures components on a host.
 
 A component is a piece of software or a setting that mesosctl manages, such as Java or ZooKeeper. The argument
 `chapters` lists components, despite its name.
@@ -11,7 +11,8 @@ A component is a piece of software or a setting that mesosctl manages, such as J
 If `inventory` is empty, the settings come from the variable `mesosctl_cluster` (see `mesosctl.ansible.variables`).
 
 The action supports check mode and diffs, needs nothing on the host but sh, and takes two round trips. The first time
-that a playbook uses the action, the safety checks for the whole cluster run too (see `mesosctl.ansible.gate`).
+that a playbook uses the action, mesosctl's safety checks run for the whole cluster. The object that runs those checks
+is called `gate` in the code.
 
 Some services need a rolling restart, one host after another (`roles/common/tasks/service.yml`). Another action,
 `mesosctl_turns`, computes the order of the hosts. These arguments are for rolling restarts:
@@ -19,12 +20,12 @@ Some services need a rolling restart, one host after another (`roles/common/task
         look: true                  # change nothing, and store the service's state for `mesosctl_turns`
         shared: true                # only restart the services that other software uses too, such as Docker
         shared: false               # apply everything except those restarts
-        start: true                 # also start the services that `mesosctl bootstrap` only enables
+        start: true                 # also start the services that would otherwise only be enabled at boot
         wait: false                 # do not wait until the services are ready
         request_restart: true       # apply nothing, and mark the services as needing a restart
 
-With `lost_roles: true` instead of `chapters`, the action cleans up after a host has lost a role in the cluster. For
-example, it removes the master's service from a host that is no longer a master.
+With `lost_roles: true` instead of `chapters`, the action cleans up after a host has lost a cluster role, such as master
+or agent. For example, the action removes the master's service from a host that is no longer a master.
 """
 
 from __future__ import annotations
@@ -63,11 +64,11 @@ ARGUMENTS = {
     "request_restart": {"type": "bool", "default": False},
 }
 COMPONENTS_BEFORE_ROLLING_RESTART = frozenset({"proxy", "docker", "zookeeper", "mesos", "marathon", "balancers"})
-"""The components that show that a rolling restart will follow.
+"""A task that applies any of these components will be followed by a rolling restart.
 
-Some Ansible roles end with a rolling restart. This set has one component from the first task of each such role. Rolling
-restarts do not work with Ansible's strategies `free` and `host_pinned`. When the action sees one of these components,
-it can refuse those strategies before the role has changed anything.
+Rolling restarts do not work with Ansible's strategies `free` and `host_pinned`, and the action should refuse those
+strategies before anything has changed. Some Ansible roles only restart at their end. So for each such role, this set
+lists a component of the role's first task.
 """
 
 
@@ -75,9 +76,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     """The action plugin, under the name that Ansible expects."""
 
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
-        """Apply the task's components to its host, and return the changed resources as Ansible's result.
+        """Apply the task's components to the task's host, and return Ansible's result.
 
-        With `look`, only store the host's state for `mesosctl_turns`, and report no change.
+        The result lists the changed resources (files, packages and services). With the argument `look`, the method only
+        stores the host's state for `mesosctl_turns`, and reports no change.
         """
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(ARGUMENTS, required_one_of=[["chapters", "lost_roles"]])
@@ -93,7 +95,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         result["warnings"] = playbook.warnings
         if arguments["look"]:
             host = task_vars["inventory_hostname"]
-            # `member` is the state of the host's service, such as whether it is the leader.
+            # `applied.member` is the state of the host's service, such as whether the service is the leader.
             memory.put(f"look at {host}", {"host": host, "member": asdict(applied.member), "pending": bool(changed)})
             return {**result, "changed": False}
 
@@ -124,7 +126,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
     def _apply(
         self, playbook: Playbook, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]
     ) -> AppliedComponents:
-        """Apply the requested components to the task's host, or remove the services of the roles that it has lost."""
+        """Apply the requested components to the task's host, or remove the services of its former cluster roles."""
         name, request = task_vars["inventory_hostname"], self._build_request(arguments)
         connection = BorrowedConnection(self)
         components = HostComponents(
@@ -160,14 +162,16 @@ def _apply_to_non_member(
 ) -> AppliedComponents:
     """Handle a task on a host that is not a member of the cluster.
 
-    On a former member, the cluster's firewall rules can be cleaned up. Any host can get the components in
-    `COMPONENTS_FOR_ANY_HOST`, such as the proxy settings. Other components are skipped with a warning.
+    What happens depends on the requested components. If the task requests none, or only `firewall_cleanup`, a former
+    member loses the cluster's services or firewall rules, and any other host is left alone. The components in
+    `COMPONENTS_FOR_ANY_HOST`, such as the proxy settings, are applied to any host. A task with other components is
+    skipped with a warning.
     """
     name, gate = task_vars["inventory_hostname"], playbook.gate
 
     if set(request.components) <= {"firewall_cleanup"}:
-        # `get_admission` runs the playbook's safety checks, unless an earlier task has run them. It raises an error if
-        # a check fails, and otherwise returns the cluster and its former members.
+        # `get_admission` runs the playbook's safety checks, unless an earlier task has run them. The method raises an
+        # error if a check fails, and otherwise returns the cluster and its former members.
         admission = gate.get_admission()
         for former_member in admission.former.values():
             if playbook.ansible_name(admission.cluster, former_member) == name:
@@ -192,7 +196,7 @@ def _apply_to_non_member(
 
 
 def _format_diff(result: Result) -> str:
-    """Return the text that Ansible prints for a change with `--diff`. It ends with a newline, as Ansible adds none."""
+    """Return the text that Ansible prints for a change with `--diff`, including the final newline."""
     if result.diff.startswith("--- "):
         return f"{result.diff}\n"
     return f"{_describe_change(replace(result, message=result.diff or result.message))}\n"

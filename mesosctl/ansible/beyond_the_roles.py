@@ -1,14 +1,14 @@
 """Refuses changes that `mesosctl bootstrap` can make safely, but the Ansible roles cannot.
 
-Two changes need restarts in a special order, and only `bootstrap` implements that order (in `operations.hooks`). The
-first is adding or removing several ZooKeeper servers. The second is changing Marathon's principal (the name under which
-Marathon logs in to the masters) on Apache Mesos. Turning on ZooKeeper's TLS also takes several restarts, but is
-allowed, because the roles make only one of those restarts in each playbook run.
+Two changes need restarts in a special order, which only `bootstrap` implements. The first is adding or removing several
+ZooKeeper servers. The second is changing Marathon's principal (the name under which Marathon logs in to the masters) on
+Apache Mesos. Turning on ZooKeeper's TLS also takes several restarts. That change is allowed, because each playbook run
+makes only one of the restarts.
 
-The module also protects the block on *lost* hosts. A lost host was removed from the cluster by force, and stays blocked
-as long as the setting `lost_hosts` lists it. mesosctl's commands add the host to that setting in an inventory file, but
-they cannot edit Ansible's variables. A playbook that takes its settings from Ansible's variables would therefore lift
-the block.
+A third check concerns *lost* hosts, which were removed from the cluster by force. The cluster blocks such a host as
+long as the setting `lost_hosts` lists it. mesosctl's commands update that setting in an inventory file, but they cannot
+edit Ansible's variables. Without the check, a playbook that takes its settings from Ansible's variables would unblock
+the host.
 """
 
 from __future__ import annotations
@@ -37,7 +37,8 @@ _USE_BOOTSTRAP_ADVICE = (
 def find_refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal (a problem that stops the playbook) for each pending change that a playbook must not make.
 
-    `survey` holds the cluster, and the facts that were gathered from its hosts.
+    Both arguments hold the cluster and the facts that were gathered from its hosts. `survey` is the form that safety
+    checks use. `context` also tells which hosts `--limit` has selected.
     """
     yield from _check_zookeeper_members(survey)
     yield from _check_marathon_principal(context)
@@ -47,17 +48,18 @@ def find_refusals(context: ClusterReader, survey: SurveyedRun) -> Iterator[Probl
 def _check_zookeeper_members(survey: SurveyedRun) -> Iterator[Problem]:
     """Yield a refusal if several servers would join or leave the ZooKeeper ensemble.
 
-    If `survey.changes_members` is set, the usual safety checks have assumed that the servers change one at a time, as
-    they do in `bootstrap`. Those checks have therefore examined only the first change. The Ansible roles would make all
-    changes at once, so this function checks the whole change.
+    `bootstrap` adds and removes ZooKeeper servers one at a time, so its own safety checks examine only the first
+    addition or removal. `survey.changes_members` is set in that case. The Ansible roles would change all servers at
+    once, so this function checks the whole change.
     """
     if survey.changes_members:
+        # `survey.ensembles` has the facts of the selected hosts, and of their fellow ZooKeeper servers and masters.
         for problem in zookeeper_members.find_refusals(survey.cluster, survey.ensembles):
             yield replace(problem, fix=f"{_USE_BOOTSTRAP_ADVICE}. Or change one server in each run")
 
 
 def _check_marathon_principal(context: ClusterReader) -> Iterator[Problem]:
-    """Yield a refusal if Marathon's principal would change, and the running masters do not support that."""
+    """Yield a refusal if Marathon's principal would change, and the running masters do not support such a change."""
     cluster, facts = context.cluster, context.facts
     marathon_hosts = tuple(host.name for host in context.limit.hosts if host.has(Role.MARATHON))
     is_master_running = any(MASTER in host_facts.running for host_facts in facts.values())

@@ -3,13 +3,13 @@
 A *component* is a piece of software or a setting that mesosctl manages, such as ZooKeeper. Each component computes
 *resources*: the files, packages and services that a host must have.
 
-Before the first task of a playbook writes anything, the `Gate` gathers facts from all hosts (the *survey*) and runs the
-safety checks on those facts. If the checks pass, the gate gives every task the same `Admission`, an object that holds
-the checked cluster.
+Before the first task of a playbook writes anything, a `Gate` gathers facts from all hosts and runs safety checks on
+those facts. This gathering is called the *survey*. If the checks pass, the gate gives every task the same `Admission`,
+an object that holds the checked cluster.
 
 Some tasks also deliver the cluster *record*, a document that lists the cluster's id and members. Each change to the
-record is a new, numbered revision. The record is kept by the *servers*, which are the hosts of ZooKeeper, the masters
-and Marathon. The machine that runs Ansible caches a copy.
+record gets a new revision number. The record is stored on the *servers*, meaning the hosts that run ZooKeeper, a master
+or Marathon. The machine that runs Ansible ("this machine") caches a copy.
 """
 
 from __future__ import annotations
@@ -57,7 +57,10 @@ from mesosctl.templates.filters import sh
 LOCK_SECONDS = 1800
 """How long the lock on a host lasts if the playbook dies without releasing it."""
 COMPONENTS_FOR_ANY_HOST = frozenset({*tasks.get_stage("prepare").components, "socat"})
-"""The components that a host outside the cluster may get. They grant no access, and do not make the host a member."""
+"""The components that may be applied to a host outside the cluster.
+
+These components give the host no access to the cluster, and do not make it a member.
+"""
 
 CopyToHost = Callable[[Path, str], None]
 """A function that copies a local file to a path on the host, where root will own it."""
@@ -77,19 +80,22 @@ class ApplyOptions:
     """Selects which of the components' resources a task applies, and how their services start."""
 
     shared: bool | None = None
-    """Whether to apply the restarts of services that other software uses too, such as Docker.
+    """Whether to restart the services that are shared with other software, such as Docker.
 
     True selects only those restarts, False selects all other resources, and None selects everything.
     """
     start: bool = False
-    """Whether to start the services that `bootstrap` only enables."""
+    """Whether to start the services that would otherwise only be enabled at boot."""
     wait: bool = True
     """Whether to wait until the services are ready.
 
-    This is False when the servers of a quorum start together, since no server becomes ready without the others.
+    This is False when, for example, all ZooKeeper servers start together, since none becomes ready without the others.
     """
     requests_restart: bool = False
-    """Whether to apply nothing, and only mark the services as needing a restart. A changed file sets the same mark."""
+    """Whether to apply nothing, and only mark the services as needing a restart.
+
+    A change to a service's configuration file sets the same mark.
+    """
 
     def select_resources(self, resources: Sequence[Resource]) -> list[Resource]:
         """Return the resources that `shared` selects, with the other options applied to their services."""
@@ -101,14 +107,19 @@ class ApplyOptions:
     def _adjust_service(self, item: Service) -> Service:
         """Return the service with the options `start` and `wait` applied.
 
-        `start` does not affect a service that belongs to other software. Such a service has `only_if_installed` set.
+        `start` does not affect a shared service such as Docker, which is recognized by its flag `only_if_installed`. A
+        service's `ready` is its readiness test, so an empty `ready` means not to wait.
         """
         start = item.start or (self.start and not item.only_if_installed)
         return replace(item, start=start, ready=item.ready if self.wait else "")
 
 
 def _make_restart_request(service: str) -> Command:
-    """Return a resource that does nothing but mark a service as needing a restart."""
+    """Return a resource that does nothing but mark a service as needing a restart.
+
+    The mark is a file on the host. If the `check` finds no mark, the no-op `true` runs and counts as a change. `notify`
+    then creates the mark.
+    """
     is_marked = f"[ -e {sh(f'{STATE_DIR}/dirty/{service}')} ]"
     return Command(name=f"request to restart {service}", check=is_marked, apply="true", notify=(service,))
 
@@ -119,20 +130,24 @@ class Request:
 
     components: Sequence[str]
     mode: Mode
+    """Whether to write or only make a dry run, and whether to show diffs."""
     step_timeout: int
     part: ApplyOptions = ApplyOptions()
+    """Which part of the components' resources to apply, and how to start the services."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HostComponents:
-    """Applies components on the host that `execute` and `put` reach. Its methods raise MesosctlError."""
+    """Applies components to one host. The methods report failures by raising MesosctlError."""
 
     gate: Gate
     """Runs the safety checks. `gate.memory` is a key-value store that all tasks of the playbook share."""
     name: str
     """The host's name in the cluster, which may differ from its name in Ansible."""
     execute: Execute
+    """Runs a shell script on the host."""
     put: CopyToHost
+    """Copies a file to the host."""
 
     def apply(self, request: Request) -> AppliedComponents:
         """Apply components to a host of the cluster. If the record has a new revision, deliver that revision too.
@@ -142,8 +157,7 @@ class HostComponents:
         """
         admission, facts = self._get_admission_and_facts()
         host = admission.cluster.host(self.name)
-        # The record is delivered together with the component that makes a host a member of the cluster.
-        # `record.configures` tells whether the request includes that component.
+        # The record is only delivered by a task whose components make the host a member of the cluster.
         gets_record = record.makes_hosts_members(request.components) and self._may_get_record(admission, host)
         if gets_record and request.mode.write and not _cache_next_record(admission):
             # This machine's copy of the record has changed since the survey, so repeat the checks and start over.
@@ -151,6 +165,8 @@ class HostComponents:
             return self.apply(request)
 
         cluster = self._prepare_cluster(admission, request.components, host)
+        # Older clusters have one credential that all agents share. An agent must keep using that credential until every
+        # master accepts the agent's own credential.
         cluster = agent_logins.keep_shared_login_if_needed(cluster, host, facts)
         if "ssh_keys" in request.components:
             cluster = host_keys.fill_in_keys(cluster, self._read_unknown_host_keys(admission), self.execute)
@@ -158,12 +174,15 @@ class HostComponents:
         resources: list[Resource] = []
         if gets_record and admission.next_record:
             cluster = replace(cluster, record=admission.next_record)
+            # `configures=True` says that this run applies the inventory to the hosts, instead of only updating the
+            # record.
             resources += revision.resources(cluster, admission.next_record, host, facts, configures=True)
         resources += _collect_resources(request.components, cluster, self.name, facts)
 
         if request.part.start and "mesos_agent_service" in request.components:
             request = replace(request, part=replace(request.part, start=self._may_start_agent(admission, host, facts)))
 
+        # The survey has predicted which conflicting packages the package manager will remove. Permit those removals.
         applied = self._apply_resources(
             request, cluster, facts, package_removals.allow_predicted_removals(resources, facts)
         )
@@ -189,16 +208,16 @@ class HostComponents:
         return self._apply_resources(request, cluster, facts, resources)
 
     def apply_outside(self, request: Request, cluster: Cluster) -> AppliedComponents:
-        """Run the safety checks for a host that is not a member, and then apply the requested components to it.
+        """Run the safety checks for a host that is not a member, and then apply the requested components to the host.
 
-        The components must be among `COMPONENTS_FOR_ANY_HOST`. `cluster` lists the host without any role, only so that
-        the host's resources can be computed.
+        The components must be among `COMPONENTS_FOR_ANY_HOST`. The caller has added the host to `cluster`, without any
+        role, because resources can only be computed for a host that the cluster lists.
         """
         host = cluster.host(self.name)
         facts = gather(cluster, host, self.execute)
 
-        # One safety check examines the certificates that a host already has. Waive that check, because this host will
-        # get no certificates.
+        # The safety check `CLUSTER_SECURED` refuses a run if a host's existing certificates do not match the inventory.
+        # Skip that check, because this host will get no certificates.
         accepted = Accepted(self.gate.accepted, waived=(authority.CLUSTER_SECURED,))
         checks = safety_checks.select_checks({(name, Effect.INSTALL) for name in request.components if name != "socat"})
         survey = SurveyedRun(cluster=cluster, hosts=[host], facts={host.name: facts})
@@ -213,11 +232,11 @@ class HostComponents:
         )
 
     def _test_proxy(self, survey: SurveyedRun) -> bool:
-        """Test the proxy from this host, and raise MesosctlError if the test fails.
+        """Test the HTTP proxy from this host, and raise MesosctlError if the test fails.
 
-        The caller uses `RunMemory.once`, so that only one host makes the test. Otherwise a wrong password would be
-        tried many times, and the proxy might lock the account. The method returns True only because `RunMemory.once`
-        needs a value to remember.
+        The caller wraps this method in `gate.memory.once`, so that only one host makes the test. Otherwise a wrong
+        password would be tried many times, and the proxy might lock the account. The method returns True only because
+        `once` needs a value to remember.
         """
         context = self.gate.make_context(survey.cluster, survey.hosts)
         context.survey.facts.update(survey.facts)
@@ -249,9 +268,9 @@ class HostComponents:
 
         The result is computed once and shared between hosts.
 
-        The result also determines ZooKeeper's TLS settings. TLS is turned on in several phases, and a playbook can
-        advance by one phase. Tasks get the current phase until the first task begins to configure a ZooKeeper server.
-        That task and all later tasks get the next phase.
+        The returned cluster also has ZooKeeper's TLS settings. Turning on TLS takes several phases, and each playbook
+        run advances by one phase. That advance happens when the first task configures a ZooKeeper server. Earlier tasks
+        get the settings of the current phase. That task and all later tasks get the settings of the next phase.
         """
         memory = self.gate.memory.within(admission.id)
         if "zookeeper" in component_names and host.has(Role.ZOOKEEPER):
@@ -269,9 +288,9 @@ class HostComponents:
     def _may_get_record(self, admission: Admission, host: Host) -> bool:
         """Return whether the host may be given the record.
 
-        A server may always be given the record, and this method then notes that a server has it. Other hosts must wait
-        until at least one server has the record. Otherwise the record and the cluster's id could be lost together with
-        the machine that runs Ansible.
+        A server may always be given the record, and this method remembers that a server gets it. Other hosts must wait
+        until at least one server has the record. Otherwise the only copy of the record might be on the machine that
+        runs Ansible. If that machine were lost, the cluster's id would be lost too.
         """
         if host.roles & SERVER_ROLES:
             self.gate.memory.put("a server has the record", True)
@@ -299,7 +318,8 @@ class HostComponents:
         is not started.
         """
         cluster, memory = admission.cluster, self.gate.memory.within(admission.id)
-        # There is nothing to check if the agent may be running already, or if it has no credential of its own.
+        # There is nothing to check if the agent may already be running, or if the agent has no credential of its own.
+        # The same holds if the agent still uses the credential that all agents share.
         if may_run(facts, AGENT) or not (host.has(Role.AGENT) and logins.agents_have_own_credentials(cluster)):
             return True
         if facts.mesos.logins.uses_shared:
@@ -318,8 +338,10 @@ class HostComponents:
         return not refusing_masters
 
     def _remember_updated_master(self, request: Request, admission: Admission, host: Host, facts: Facts) -> None:
-        """If the task has updated a master, remember that. Later tasks need to know which credentials the masters
-        accept.
+        """If the task has updated a master, remember that the master now accepts the agents' own credentials.
+
+        The entry in `gate.memory` is for later tasks of this playbook run. `mark_master_updated` creates a file on this
+        machine, which later playbook runs can see too.
         """
         if "mesos" in request.components and host.has(Role.MASTER):
             self.gate.memory.within(admission.id).put(f"logins of {host.name}", True)
@@ -329,10 +351,10 @@ class HostComponents:
     def _apply_resources(
         self, request: Request, cluster: Cluster, facts: Facts, declared: Sequence[Resource]
     ) -> AppliedComponents:
-        """Run the shell script that applies the declared resources on the host, and return its results.
+        """Run the shell script that applies the declared resources on the host, and return the script's results.
 
         A real run also uploads missing archives first, locks the host while the script runs, and writes to the audit
-        log. A dry run does none of these.
+        log. A dry run does none of these. `Mask` hides the cluster's secrets in the output.
         """
         resources, write = request.part.select_resources(declared), request.mode.write
         program = HostProgram(
@@ -347,8 +369,9 @@ class HostComponents:
 
         try:
             if write:
-                # A host's lock keeps out only other machines. If a mesosctl command is running on this machine, this
-                # task would take over that command's locks. So check this machine's own lock on the cluster first.
+                # The lock on a host does not distinguish between two runs from the same machine. So this task would
+                # take over the host locks of a mesosctl command that is running on this machine. Such a command also
+                # holds a local lock, so refuse to continue if that local lock is held.
                 lock.refuse_if_locked(cluster)
                 for archive in upload.find_missing_archives(resources, facts):
                     self.put(archive.source, upload.get_upload_path(archive))
@@ -382,7 +405,10 @@ def _collect_resources(names: Sequence[str], cluster: Cluster, host: str, facts:
 
 
 def _has_record_changed(admission: Admission, facts: Facts) -> bool:
-    """Return whether a host's copy of the record shows that another run has changed the cluster since the survey."""
+    """Return whether a host's copy of the record shows that another run has changed the cluster since the survey.
+
+    That is the case if the copy is newer than the surveyed record, and is not the revision that this playbook delivers.
+    """
     stored, surveyed, planned = facts.record.copy, admission.cluster.record, admission.next_record
     return bool(stored and surveyed and stored.revision > surveyed.revision and stored != planned)
 
@@ -401,9 +427,10 @@ def _cache_next_record(admission: Admission) -> bool:
 
 
 def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_phase: bool) -> Cluster:
-    """Return the cluster with ZooKeeper's TLS in its current phase, or in the next one if `with_next_phase`.
+    """Return the cluster with ZooKeeper's TLS in its current phase, or in the next phase if `with_next_phase` is set.
 
-    Each phase needs a restart of the ensemble. A playbook restarts it once, so it advances by one phase at most.
+    Each phase needs a restart of all ZooKeeper servers. A playbook restarts them only once, so TLS advances by one
+    phase at most.
     """
     cluster = tls.keep_current_phase(cluster, facts)
     phases = tls.plan_phases(cluster, facts) if with_next_phase else []
@@ -412,7 +439,10 @@ def _with_tls_phase(cluster: Cluster, facts: Mapping[str, Facts], *, with_next_p
 
 @contextmanager
 def _lock_state_folder(cluster: Cluster, writes: bool = True) -> Iterator[None]:
-    """Let only one process at a time write to the cluster's state folder. Does nothing unless `writes` is set."""
+    """Let only one process at a time write to the cluster's state folder on this machine.
+
+    No lock is taken if `writes` is false.
+    """
     if not writes:
         yield
         return

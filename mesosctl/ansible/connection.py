@@ -22,6 +22,7 @@ from mesosctl.errors import MesosctlError
 
 NOT_ROOT = "mesosctl: not root"
 ROOT_CHECK = f'[ "$(id -u)" = 0 ] || {{ echo "{NOT_ROOT}"; exit 1; }}\n'
+"""Shell code that is put before each program. It prints `NOT_ROOT` and exits unless the shell runs as root."""
 
 LOGIN_LOG_PREFIXES = ("ESTABLISH ", "SSH: ", "Escalation ")
 """The prefixes of Ansible's log messages about logging in. These messages help with debugging, and quote no data."""
@@ -57,6 +58,8 @@ class BorrowedConnection:
             remote = posixpath.join(folder, "archive")
             internals.get_connection(self._action).put_file(str(source), remote)
 
+            # The upload belongs to the login user. Copy it as root under a temporary name, and then rename the copy, so
+            # that `path` never holds half a file.
             status, _, stderr = internals.run_command(
                 self._action,
                 f"mkdir -p {posixpath.dirname(path)} && install -m 0600 {remote} {path}.part && mv {path}.part {path}",
@@ -67,9 +70,10 @@ class BorrowedConnection:
             internals.remove_remote_folder(self._action, folder)
 
     def gather_ansible_facts(self, variables: Mapping[str, Any]) -> Any:
-        """Run Ansible's `setup` module, and return its facts as plain data, or None if it returned none.
+        """Run Ansible's `setup` module, and return the gathered facts as plain data, or None if there are no facts.
 
-        The environment is left out, because it may contain the proxy's password, and facts end up in caches.
+        The host's environment variables are left out, because they may contain a proxy password, and facts end up in
+        caches.
         """
         arguments = {"gather_subset": ["all", "!env"]}
         result = internals.run_module(self._action, "ansible.legacy.setup", arguments, variables)
@@ -85,8 +89,8 @@ class BorrowedConnection:
                 fix="set ansible_connection to ssh",
             )
         if plugin == "local":
-            # Without pipelining, this plugin gives sudo a terminal for the password, and the shell would wait for its
-            # program forever.
+            # Without pipelining, the plugin `local` connects sudo's standard input to a terminal, in order to type the
+            # password. The program would never reach the shell, and the shell would wait forever.
             connection.set_option("pipelining", True)
 
         with _LOG_FILTER:

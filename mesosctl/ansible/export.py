@@ -1,11 +1,11 @@
 """The Ansible action `mesosctl_inventory`, which exports a cluster from Ansible's variables to a mesosctl inventory.
 
     - mesosctl_inventory:
-        path: mesosctl.yaml        # on the control machine
+        path: mesosctl.yaml        # on the machine that runs Ansible
       run_once: true
 
-A cluster that is defined by Ansible's groups and the variable `mesosctl_cluster` has no inventory file, but
-`mesosctl status`, `verify`, `audit` and the other commands need one. The action contacts no host.
+`mesosctl status`, `verify`, `audit` and the other commands need an inventory file. A cluster has no such file if it is
+defined only by Ansible's groups and the variable `mesosctl_cluster`. This action writes the file, and contacts no host.
 """
 
 from __future__ import annotations
@@ -27,8 +27,8 @@ class ActionModule(internals.ConnectionlessAction):
     def run(self, tmp: str | None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Write the inventory file.
 
-        The file contains no secrets, only the names of environment variables that must hold them. A warning lists those
-        variables.
+        The file contains no secrets. In place of each secret, the file names an environment variable. A warning lists
+        the variables that the user must set.
         """
         result: dict[str, Any] = super().run(tmp, task_vars)
         _, arguments = self.validate_argument_spec(argument_spec={"path": {"type": "path", "required": True}})
@@ -44,12 +44,12 @@ class ActionModule(internals.ConnectionlessAction):
 
     def _render_inventory(self, task_vars: dict[str, Any], path: Path) -> variables.ExportedInventory:
         """Return the text of the inventory that will be written to `path`, and any warnings about the export."""
-        # The last argument is the path of a mesosctl inventory. An empty path means that the settings come from
-        # Ansible's variables.
+        # A `Playbook` gives access to the groups and settings of the running playbook. Its last argument is the path of
+        # a mesosctl inventory. An empty path means that the settings come from Ansible's variables.
         playbook = Playbook(self, task_vars, "")
 
-        # The task runs on the first host of Ansible's inventory, which may be unrelated and lack `mesosctl_cluster`. In
-        # that case, use the variables of a member of the cluster.
+        # The task runs on the first host of Ansible's inventory. That host may be unrelated to the cluster, and lack
+        # the variable `mesosctl_cluster` (`variables.SETTINGS`). In that case, use the variables of a cluster member.
         members = [name for names in playbook.groups.values() for name in names]
         if members and variables.SETTINGS not in task_vars:
             playbook = Playbook(self, playbook.variables_of(members[0]), "")
@@ -66,9 +66,12 @@ class ActionModule(internals.ConnectionlessAction):
     def _write(self, path: Path, text: str) -> bool:
         """Write the file unless the task is in check mode, and return whether its old content differs from `text`.
 
-        Raises MesosctlError in two cases. The first is an existing file that does not begin with `EXPORT_HEADER`, the
-        comment that marks an exported inventory. The second is an existing file that lists a host under `lost_hosts`,
-        while `text` does not. Such a host was removed from the cluster by force, and must stay blocked.
+        Raises MesosctlError if an existing file does not begin with `EXPORT_HEADER`, the comment that marks an exported
+        inventory.
+
+        Also raises MesosctlError if the existing file lists a host under `lost_hosts` and `text` omits that host. The
+        setting blocks hosts that were removed from the cluster by force, so overwriting the file would unblock the
+        host.
         """
         try:
             old_text = path.read_text() if path.exists() else ""

@@ -50,7 +50,10 @@ from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.transport import Transport
 
 ACTION = "ansible"
-"""The name of a playbook run in locks and in the audit log. A mesosctl command has its own name there."""
+"""The name under which a playbook run appears in locks and in the audit log.
+
+A mesosctl command appears under the command's name, such as `bootstrap`.
+"""
 ACCEPT = "mesosctl_accept"
 """The Ansible variable that overrides a refusal, like mesosctl's option `--accept`."""
 
@@ -67,20 +70,23 @@ class Admission:
     cached_record: Record | None
     """This machine's copy of the record after the survey."""
     packages: Mapping[str, PackageFacts]
-    """The packages that the package manager will remove when it installs the cluster's software, by host name.
+    """For each host name, the packages that will be removed because they conflict with the cluster's software.
 
     Every host that was checked has a key here. A host without a key must not be changed.
     """
     former: Mapping[str, Host]
     """The former members within `--limit`, by name.
 
-    They have left the cluster's Ansible groups, but the cluster's services are still installed on them.
+    These hosts have left the cluster's Ansible groups, but still have the cluster's services installed.
     """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Gate:
-    """Runs and remembers the safety checks for one cluster during one playbook run. Its methods raise MesosctlError."""
+    """Runs the safety checks for one cluster, and remembers the result for the rest of the playbook run.
+
+    The methods report failures by raising MesosctlError.
+    """
 
     read: Callable[[], Cluster]
     """Reads the cluster from the playbook's inventory or variables."""
@@ -94,14 +100,15 @@ class Gate:
     accepted: Collection[str] = ()
     """The ids of the refusals that the operator overrides with `mesosctl_accept`."""
     writes: bool = True
-    """False in check mode."""
+    """Whether the playbook may change anything. This is False in Ansible's check mode."""
     parallel: int = Options().parallel
+    """How many hosts are contacted at the same time."""
 
     def get_admission(self, *, instead_of: Admission | None = None) -> Admission:
         """Return this run's admission. If no task has run the safety checks yet, run them first.
 
-        If an admission has turned out to be outdated, pass it as `instead_of`. The checks are then repeated, unless
-        another task has already replaced that admission.
+        A caller that finds its admission outdated passes that admission as `instead_of`. The checks are then repeated,
+        unless another task has already repeated them.
         """
         outdated_id = instead_of.id if instead_of else ""
         return self.memory.once("admission", self._admit, is_outdated=lambda known: known.id == outdated_id)
@@ -125,14 +132,14 @@ class Gate:
             accepted=Accepted(self.accepted),
             connect=self.connect,
         )
-        # `open_apis` creates the clients of the masters' API. These clients run their requests on the hosts, over
-        # Ansible's connections.
+        # The context calls `open_apis` when it needs a client for the masters' API. Supply clients that send their
+        # requests from the hosts, since this machine may only be able to reach the hosts over Ansible's connections.
         return replace(context, open_apis=lambda asked: masters.ApisOnHosts(context.with_cluster(asked)))
 
     def _admit(self) -> Admission:
         """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
-        # Hosts with different Ansible variables have separate gates, even for the same cluster. Only the first gate may
-        # create the cluster's passwords, so all gates take the same lock.
+        # Hosts with different Ansible variables have separate gates, even for the same cluster. Two gates must not both
+        # create the cluster's passwords. So all gates take the same lock, and run one after another.
         with RunMemory(self.memory.folder).hold_lock("gate"):
             cluster = self.read()
             try:
@@ -169,8 +176,8 @@ class Gate:
         return Admission(
             id=admission_id,
             cluster=survey.cluster,
-            # Compute the revision for a run that applies the component `identity`. That component makes hosts members
-            # of the cluster, and is therefore the cause of a new revision.
+            # Compute the record's next revision as if the playbook installed the component `identity`. That component
+            # writes the file that makes a host a member of the cluster, so the revision includes any new members.
             next_record=record.compute_next_revision(survey.cluster, survey.all_facts, ["identity"], write=writes),
             cached_record=read_cached(ClusterState(cluster.state_dir)),
             packages={name: facts.packages for name, facts in survey.facts.items()},
@@ -178,12 +185,11 @@ class Gate:
         )
 
     def _find_former_members(self, context: ClusterReader) -> dict[Host, Facts]:
-        """Return the selected hosts that have left the inventory but still have the cluster's services, with their
-        facts.
+        """Return the facts of each former member: a selected host that has left the inventory but still has the
+        services.
 
         The record shows which hosts have left, but not what is installed on them now. For example, `mesosctl remove`
-        may have cleaned a host, and the host may serve another purpose by now. So this method gathers the facts of
-        those hosts.
+        may have cleaned a host, and the host may serve another purpose by now. So this method contacts those hosts.
         """
         cluster = context.cluster
         candidates = [host for host in _list_dropped_hosts(cluster, context.facts) if self.is_selected(cluster, host)]
@@ -197,14 +203,13 @@ class Gate:
         }
 
     def _store_local_state(self, cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-        """Store on this machine what the hosts are about to get: the secrets, and the cluster's addresses and ids.
+        """Save the cluster's secrets, addresses and ids on this machine, before the hosts get them.
 
-        The cluster's name and its *edition* (the version of the default settings that it uses) are saved too. All this
-        happens before the hosts are changed. There is no later opportunity, because Ansible does not tell an action
-        when the playbook ends.
+        The cluster's name and its *edition* (the version of the default settings that it uses) are saved too. None of
+        this can wait until the hosts have been changed, because Ansible does not tell an action when the playbook ends.
         """
-        # Only a secured cluster has a `vault`, which holds its certificates and passwords. It has nothing to do with
-        # Ansible Vault.
+        # `cluster.vault` holds the certificates and passwords of a cluster that uses TLS and authentication. The name
+        # is unrelated to Ansible Vault.
         if cluster.vault:
             if not authority.has_secrets(cluster):
                 self.warn(describe_new_secrets(cluster))
@@ -227,9 +232,9 @@ def _refuse_what_needs_bootstrap(context: ClusterReader, survey: SurveyedRun, fo
 
 
 def _announce_side_effects(context: ClusterReader) -> None:
-    """Print those warnings of `bootstrap` that also apply to a playbook.
+    """Warn about new members, hosts that are set up without passwords, and overdue work on certificates.
 
-    The warnings are about new members, hosts that are set up without passwords, and overdue work on certificates.
+    `mesosctl bootstrap` prints such warnings too.
     """
     _announce_new_members(context)
     if warning := describe_exposure(context):
@@ -241,7 +246,8 @@ def _announce_side_effects(context: ClusterReader) -> None:
 def _report_unreached(context: ClusterReader) -> None:
     """Warn about hosts that did not answer the survey. Raises MesosctlError if none of the selected hosts answered.
 
-    If some did answer, a warning is enough, because Ansible itself reports a host when a task fails to reach it.
+    If only some hosts are unreachable, a warning is enough. Ansible itself reports each such host when a task fails to
+    reach it.
     """
     failures, selected = context.unreachable, [host.name for host in context.limit.hosts]
     if selected and all(name in failures for name in selected):
@@ -263,9 +269,9 @@ def _announce_new_members(context: ClusterReader) -> None:
     if not (cluster.record and cluster.record.revision):
         return
 
-    # The record identifies a member by `host.entry`, the name or address that the inventory lists. If the operator has
-    # changed a member's entry, `find_new_entries` returns the new entry, so that the member is not mistaken for a new
-    # host.
+    # The record identifies a member by `host.entry`, the name or address that the inventory lists. The operator may
+    # have changed a member's entry, for example from an IP address to a DNS name. `find_new_entries` returns such
+    # changed entries, so that those members are not mistaken for new hosts.
     known = {*cluster.record.roles, *members.find_new_entries(cluster, context.facts).values()}
     if new := [host.name for host in context.limit.hosts if host.roles and host.entry not in known]:
         context.events.warn(f"{host_list(new, 60)} will join the cluster {cluster.name}")
@@ -277,12 +283,13 @@ def _refuse_if_locked(context: ClusterReader) -> None:
     A mesosctl command on this machine holds a local lock on the cluster. A run on another machine holds locks on the
     hosts. This function checks both kinds.
 
-    A playbook's task locks a host only while the task runs. Without this check, the playbook would hit the other run's
-    lock halfway through.
+    The playbook itself takes no lock at its start. Instead, each task locks its host while the task runs. Without this
+    early check, the playbook could change some hosts and then fail on a locked host.
     """
     lock.refuse_if_locked(context.cluster)
 
-    # Ask each host who holds its lock. `read_lock` and `say_holder` are functions of mesosctl's shell library.
+    # Ask each host who holds its lock, with two functions of mesosctl's shell library. `read_lock` succeeds if the host
+    # is locked. In that case, `say_holder` prints the lock's holder under the label `held_by`.
     with context.open_run() as run:
         run.gather()
         answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
@@ -317,16 +324,17 @@ def _list_dropped_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterato
 
 def _serves_cluster(cluster_record: Record, facts: Facts) -> bool:
     """Return whether a host has Mesos or mesosctl's ZooKeeper installed, and does not belong to another cluster."""
-    # A member of a cluster stores the id of that cluster's record.
+    # Each member stores a mark with the id of its cluster. An empty id does not point to any cluster.
     stored_mark = facts.identity.record
     is_of_another_cluster = stored_mark is not None and stored_mark.id not in ("", cluster_record.id)
     return bool(facts.mesos.installed or facts.zookeeper.ours) and not is_of_another_cluster
 
 
 def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -> Iterator[Problem]:
-    """Return a refusal for agents that would be cut off because the masters would revoke their credentials.
+    """Return a refusal for running agents that would lose access, because the masters would revoke their credentials.
 
-    The usual safety checks miss two cases. The first is a former member that was down when it was removed from the
+    This happens to a host that loses the agent role. The safety checks of `bootstrap` cover most such hosts, and this
+    function covers two further cases. The first is a former member that was down when it was removed from the
     inventory. The second is a host outside `--limit` that loses the agent role but keeps other roles.
     """
     cluster = context.cluster
@@ -334,7 +342,7 @@ def _check_former_agents(context: ClusterReader, former: Mapping[Host, Facts]) -
     without_agent = (host for host in cluster.hosts if host.name not in selected and not host.has(Role.AGENT))
 
     facts = {host.name: host_facts for host, host_facts in former.items()}
-    # Agents have credentials only in a secured cluster, which is a cluster with a `vault`.
+    # Agents have credentials only if the cluster uses authentication. Such a cluster has a `vault` of secrets.
     if cluster.vault:
         facts |= {host.name: context.facts[host.name] for host in without_agent if host.name in context.facts}
 
@@ -376,7 +384,7 @@ class _PlaybookRefusal(SafetyRefusal):
 class _EventsAsWarnings(Events):
     """Reports mesosctl's messages as Ansible's warnings, which are the only way for a task to print something.
 
-    The labels `warning:` and `note:` are removed, because Ansible adds its own.
+    The labels `warning:` and `note:` are removed, because Ansible adds a label of its own.
     """
 
     def __init__(self, warn: Callable[[str], None]) -> None:

@@ -22,22 +22,22 @@ from mesosctl.tasks.ssh.client import KNOWN_HOSTS
 PREFERRED_KEY_TYPES = ("ssh-ed25519", "ecdsa-sha2-nistp256", "ecdsa-sha2-nistp384", "ecdsa-sha2-nistp521", "ssh-rsa")
 """The key types, in the order in which mesosctl's own SSH client asks for them.
 
-This module uses the same order, so that it picks the key that `mesosctl hosts trust` would store later.
+The command `mesosctl hosts trust` stores the first key that this client gets. Because the order is the same, this
+module picks the same key, and running that command later does not change the known_hosts files.
 """
+# Shell code that prints the public host keys of the host's own sshd. It asks `sshd -T` for the key files, and falls
+# back on the default paths. `tell NAME VALUE` is mesosctl's shell function for reporting a value. The function prints
+# `$n NAME VALUE`, where `$n` is a random marker that distinguishes reported values from other output.
 PRINT_SSHD_KEYS = """_keys=$(sshd -T 2>/dev/null | sed -n 's/^hostkey //p')
 for _key in ${_keys:-/etc/ssh/ssh_host_*_key}; do
 	if [ -f "$_key.pub" ]; then tell key "$(cat "$_key.pub")"; fi
 done
 """
-"""Shell code that prints the public host keys of the host's own sshd. `tell NAME VALUE` prints a named value."""
+# Shell code that prints the lines that mesosctl has written to the host's known_hosts file. sed selects the lines
+# between mesosctl's BEGIN and END comments. It prints each one as `$n known LINE`, as `tell known LINE` would.
 PRINT_KNOWN_HOSTS = (
     f"""sed -n "/^# BEGIN mesosctl nodes$/,/^# END mesosctl nodes$/s/^[^#]/$n known &/p" {KNOWN_HOSTS} 2>/dev/null\n"""
 )
-"""Shell code that prints the lines that mesosctl has written to the host's known_hosts file.
-
-Each line is printed as `$n known LINE`, which is the format of `tell known LINE`. `$n` is a random marker that
-distinguishes named values from other output.
-"""
 
 
 def read_own_keys(context: ClusterReader) -> dict[str, str]:
@@ -51,8 +51,9 @@ def read_own_keys(context: ClusterReader) -> dict[str, str]:
 
 
 def _pick_preferred_key(answer: PrintedValues) -> str:
-    """Return the printed key whose type comes first in `PREFERRED_KEY_TYPES`, without its comment, or "" if there is
-    none.
+    """Return the printed key whose type comes first in `PREFERRED_KEY_TYPES`, or "" if there is no such key.
+
+    A printed key has the form `TYPE BASE64 COMMENT`. The comment is dropped.
     """
     keys = {kind: f"{kind} {rest.split()[0]}" for kind, rest in answer.pairs("key") if rest}
     return next((keys[kind] for kind in PREFERRED_KEY_TYPES if kind in keys), "")
@@ -61,8 +62,9 @@ def _pick_preferred_key(answer: PrintedValues) -> str:
 def fill_in_keys(cluster: Cluster, read_keys: Mapping[str, str], execute: Execute) -> Cluster:
     """Return the cluster with host keys filled in for the hosts that have none.
 
-    `read_keys` has the keys that this playbook has read from the hosts, by host name. Keys that are missing there are
-    taken from the known_hosts file of the host that is being configured. `execute` runs shell code on that host.
+    `read_keys` is the result of `read_own_keys`. That result may lack a host, for example because the host was
+    unreachable. The key of such a host is taken from the known_hosts file of the host that is being configured.
+    `execute` runs shell code on the host that is being configured.
     """
     known_hosts_lines: list[tuple[str, str]] = []
     if any(not (host.host_keys or read_keys.get(host.name)) for host in cluster.hosts):
@@ -83,7 +85,8 @@ def _parse_host_names(names: str) -> set[str]:
 
 
 def _run_script(body: str, execute: Execute) -> PrintedValues:
-    """Run shell code on a host, and return the values that it prints."""
+    """Run shell code on a host, and return the values that the code reports with `tell`."""
+    # This becomes the marker `$n`. `TELL` below is the definition of `tell`.
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
     execute(assemble_program([TELL, body], nonce=nonce, write=False), answer.add_line)

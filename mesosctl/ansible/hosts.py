@@ -3,12 +3,12 @@
     - mesosctl_hosts:
       run_once: true
 
-The result `hosts` has a list of groups for each host that the playbook site.yml may change. The plays of site.yml
-select their hosts by these groups.
+The result has a key `hosts`, which maps each present or former member of the cluster to a list of Ansible groups. The
+playbook site.yml adds the hosts to these groups, and its plays then select their hosts by group.
 
-The groups have fixed names, such as `mesosctl_members`. Users can choose their own group names with the inventory
-variable `mesosctl_groups`, but site.yml cannot use those names: a play's `hosts` keyword cannot read inventory
-variables.
+The groups have fixed names, such as `mesosctl_members`. site.yml cannot simply use the groups of the user's inventory.
+Users can rename those groups with the inventory variable `mesosctl_groups`, and a play's `hosts` keyword cannot read
+inventory variables.
 """
 
 from __future__ import annotations
@@ -42,6 +42,7 @@ class ActionModule(internals.ConnectionlessAction):
         cluster's variables. So this method first tries the first host of each of the cluster's groups, and tries the
         task's own host last.
         """
+        # The last argument is the path of a mesosctl inventory file, or "" if there is none.
         task_host_playbook = Playbook(self, task_vars, "")
         member_variables = (
             task_host_playbook.variables_of(names[0]) for names in task_host_playbook.groups.values() if names

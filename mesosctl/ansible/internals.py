@@ -56,13 +56,19 @@ class ConnectionlessAction(ActionBase):  # type: ignore[misc]
 
 @_private_call()
 def is_check_mode(action: ActionBase) -> bool:
-    """Return whether the task is in check mode. Unlike `ansible_check_mode`, this obeys a play's or task's keyword."""
+    """Return whether the task is in check mode.
+
+    The variable `ansible_check_mode` would not do, because it ignores the keyword `check_mode` of a play or task.
+    """
     return bool(action._task.check_mode)
 
 
 @_private_call()
 def is_diff_mode(action: ActionBase) -> bool:
-    """Return whether the task shows diffs. Unlike `ansible_diff_mode`, this obeys a play's or task's keyword."""
+    """Return whether the task shows diffs.
+
+    The variable `ansible_diff_mode` would not do, because it ignores the keyword `diff` of a play or task.
+    """
     return bool(action._task.diff)
 
 
@@ -93,7 +99,8 @@ def get_ssh_options(names: Iterable[str]) -> dict[str, Any]:
     from ansible import constants
     from ansible.plugins.loader import connection_loader
 
-    plugin = connection_loader.get("ssh", class_only=True)._load_name  # loading it declares its options
+    # Ansible only knows the options of a plugin after the plugin has been loaded.
+    plugin = connection_loader.get("ssh", class_only=True)._load_name
     get_value = constants.config.get_config_value
     return {name: get_value(name, plugin_type="connection", plugin_name=plugin) for name in names}
 
@@ -111,13 +118,15 @@ def get_run_folder() -> Path:
 
 @_private_call()
 def create_templar(action: ActionBase, variables: Mapping[str, Any]) -> Templar:
-    """Return an evaluator of templates that sees these variables, and finds files where the task does."""
+    """Return an evaluator of Jinja templates that uses these variables, and the task's search path for files."""
     return action._templar.copy_with_new_env(available_variables=variables)
 
 
 @_private_call()
 def get_task_variables(action: ActionBase, host_name: str) -> Mapping[str, Any]:
-    """Return the variables that the task would have on a host. Unlike `hostvars`, they include those of the play."""
+    """Return the variables that the task would have on a host. Unlike `hostvars`, the result includes play
+    variables.
+    """
     task = action._task
     manager = task.get_variable_manager()
     host = manager._inventory.get_host(host_name)
@@ -156,11 +165,12 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
     from ansible.executor.task_executor import TaskExecutor
 
     templar = create_templar(action, variables)
-    engine = getattr(templar, "_engine", templar)  # since ansible-core 2.19
+    # Since ansible-core 2.19, `Templar` is a wrapper, and Ansible's internal methods expect the engine inside it.
+    engine = getattr(templar, "_engine", templar)
 
-    # Start from the play's original connection settings, which the worker process keeps as `_play_context`. The action
-    # has a copy, but that copy already contains the address and passwords of the action's own host, instead of the
-    # command line's values.
+    # Start from the play's original connection settings, which the worker process keeps as `_play_context`. The
+    # action's own `_play_context` is only a fallback. In that copy, the address and passwords of the action's host have
+    # already replaced the values from the command line.
     base_context = getattr(multiprocessing.current_process(), "_play_context", action._play_context)
     play_context = base_context.set_task_and_variable_override(task=action._task, variables=variables, templar=engine)
     play_context.post_validate(templar=engine)
@@ -172,7 +182,8 @@ def copy_action_for_host(action: ActionBase, variables: Mapping[str, Any]) -> Ac
         The class skips the real constructor, whose arguments differ between releases.
         """
 
-        _task = action._task  # overrides what is a read-only property since ansible-core 2.21
+        # Since ansible-core 2.21, `_task` is a read-only property. A class attribute can still override it.
+        _task = action._task
         _play_context = play_context
         _shared_loader_obj = action._shared_loader_obj
         _new_stdin = None
@@ -220,7 +231,7 @@ def remove_remote_folder(action: ActionBase, folder: str) -> None:
 
 @_private_call()
 def filter_log(keep: Callable[[object], bool]) -> Callable[[], None]:
-    """Suppress this process's debug messages, and the verbose ones that `keep` rejects.
+    """Suppress all of Ansible's debug messages in this process, and each verbose message for which `keep` is false.
 
     Return a function that removes the filter.
     """

@@ -40,9 +40,7 @@ class AnsibleInventory:
         self._state = ClusterState(cluster.state_dir)
         self._endpoints = Endpoints(cluster)
         self.known_hosts = cluster.state_dir / "ansible_known_hosts"
-        """The path of the file with the trusted host keys. The SSH options refer to it, and `write_known_hosts` creates
-        it.
-        """
+        """The path of the file with the trusted host keys. `write_known_hosts` creates the file."""
 
     def document(self) -> dict[str, Any]:
         """Return the JSON document that an inventory script prints for `--list`. Raises MesosctlError."""
@@ -73,7 +71,7 @@ class AnsibleInventory:
             "ansible_ssh_common_args": shlex.join(self._build_ssh_options(host, endpoint)),
         }
 
-        # `operator_key` is the SSH key that mesosctl has generated for this cluster.
+        # Without a key in the inventory, use `operator_key`, the SSH key that mesosctl has generated for this cluster.
         operator_key = self._state.operator_key
         if key := ssh.key or (operator_key if operator_key.exists() else None):
             host_variables["ansible_ssh_private_key_file"] = str(key)
@@ -109,7 +107,8 @@ class AnsibleInventory:
 
         for host in self._cluster.hosts:
             endpoint: SshEndpoint | None = self._endpoints.resolve(host)
-            # Go from the host back through each of its bastions.
+            # `endpoint.jump` is the bastion in front of an endpoint. Visit the host, its bastion, that bastion's
+            # bastion, and so on.
             while endpoint:
                 name, stored = format_known_hosts_name(endpoint.address, endpoint.port), trusted.look_up(endpoint)
                 if endpoint.host_key_alias:
@@ -121,15 +120,15 @@ class AnsibleInventory:
         return "".join(lines)
 
     def _build_ssh_options(self, host: Host, endpoint: SshEndpoint) -> list[str]:
-        """Return the options of ssh for a host: the common ones, default keys, and the way through its bastions."""
+        """Return the ssh options for a host: the options for every hop, the default login keys, and the bastions."""
         options = self._build_common_options(host)
         if not endpoint.identities:
             options += [word for key in _find_default_keys() for word in ("-o", f'IdentityFile="{key}"')]
         if endpoint.jump:
             options += ["-o", f"ProxyCommand={self._build_proxy_command(host, endpoint.jump)}"]
         elif host.ssh.jump:
-            # The inventory has a `jump` setting, but it results in no bastion. That means "connect directly", so turn
-            # off any bastion that ssh_config sets for this host.
+            # The inventory has a `jump` setting for this host, but the setting names no bastion. That means "connect
+            # directly", so turn off any bastion that ssh_config sets for this host.
             options += ["-o", "ProxyJump=none"]
         return options
 
@@ -140,11 +139,13 @@ class AnsibleInventory:
         return [*words, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
 
     def _build_proxy_command(self, host: Host, bastion: SshEndpoint) -> str:
-        """Return a ProxyCommand that connects through a bastion, and through any bastions before it.
+        """Return a ProxyCommand that connects through a bastion, and through any further bastions on the way to it.
 
-        ProxyJump cannot be used, because it would not pass on the options for the login key and the trusted host keys.
+        ProxyJump cannot be used, because ssh would not apply our options to the bastion. Those options select the login
+        key and the trusted host keys.
 
-        ssh expands `%` in a ProxyCommand. So each `%` is doubled once for every level of nesting.
+        The command for an earlier bastion is nested inside the command for the next bastion. ssh expands `%` in a
+        ProxyCommand, so each `%` is doubled once for every level of nesting.
         """
         inner_command = (bastion.proxy_command or "none").replace("%", "%%")
         if bastion.jump:
@@ -168,18 +169,19 @@ class AnsibleInventory:
 
 
 def _find_default_keys() -> list[Path]:
-    """Return OpenSSH's default key files, such as ~/.ssh/id_rsa, as far as they exist.
+    """Return those of OpenSSH's default key files that exist, such as ~/.ssh/id_rsa.
 
-    mesosctl passes the cluster's own key to ssh explicitly, and ssh then no longer tries the default keys. But a
-    bastion or a new host does not accept the cluster's key. So the default keys must be passed explicitly too.
+    mesosctl passes the cluster's own key to ssh explicitly, which stops ssh from trying the default keys. But a bastion
+    or a new host does not accept the cluster's key. So the default keys must be passed explicitly too.
     """
     return [key for name in DEFAULT_KEYS if (key := Path("~/.ssh", name).expanduser()).exists()]
 
 
 def _build_secret_lookup(cluster: DeclaredCluster, secret: Secret) -> str:
-    """Return an Ansible lookup that reads a secret from its variable or file.
+    """Return an Ansible lookup expression that reads a secret from an environment variable or a file.
 
-    Raises MesosctlError if the secret is written in the inventory in plain text.
+    The inventory refers to the secret as `env:NAME` or `file:PATH`. Raises MesosctlError if the inventory contains the
+    secret in plain text instead.
     """
     scheme, _, rest = secret.reference.partition(":")
     if scheme == "env":
