@@ -104,14 +104,14 @@ class ApplyOptions:
             return [_make_restart_request(item.name) for item in chosen if isinstance(item, Service)]
         return [self._adjust_service(item) if isinstance(item, Service) else item for item in chosen]
 
-    def _adjust_service(self, item: Service) -> Service:
+    def _adjust_service(self, service: Service) -> Service:
         """Return the service with the options `start` and `wait` applied.
 
         `start` does not affect a shared service such as Docker, which is recognized by its flag `only_if_installed`. A
         service's `ready` is its readiness test, so an empty `ready` means not to wait.
         """
-        start = item.start or (self.start and not item.only_if_installed)
-        return replace(item, start=start, ready=item.ready if self.wait else "")
+        start = service.start or (self.start and not service.only_if_installed)
+        return replace(service, start=start, ready=service.ready if self.wait else "")
 
 
 def _make_restart_request(service: str) -> Command:

@@ -134,7 +134,9 @@ class Gate:
         )
         # The context calls `open_apis` when it needs a client for the masters' API. Supply clients that send their
         # requests from the hosts, since this machine may only be able to reach the hosts over Ansible's connections.
-        return replace(context, open_apis=lambda asked: masters.ApisOnHosts(context.with_cluster(asked)))
+        return replace(
+            context, open_apis=lambda requested_cluster: masters.ApisOnHosts(context.with_cluster(requested_cluster))
+        )
 
     def _admit(self) -> Admission:
         """Read the cluster and run the safety checks. A refusal is written to the audit log, except in check mode."""
