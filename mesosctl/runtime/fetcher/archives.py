@@ -122,9 +122,11 @@ def _read_zip_time(member: zipfile.ZipInfo) -> float:
     while len(extra) >= 4:
         kind, size = struct.unpack_from("<HH", extra)
         data, extra = extra[4 : 4 + size], extra[4 + size :]
-        # The field begins with a byte of flags, whose lowest bit says that the modification time follows.
+        # The timestamp field begins with a byte of flags. If the lowest bit is set, the next four bytes hold the
+        # modification time.
         if kind == _ZIP_TIMESTAMP and len(data) >= 5 and data[0] & 1:
             return int.from_bytes(data[1:5], "little")
 
-    # The weekday and the day of the year are ignored, and -1 means that daylight saving time is unknown.
+    # Fall back on the standard field. `mktime` needs three more values: the weekday and the day of the year, which it
+    # ignores, and -1 for "daylight saving time is unknown".
     return time.mktime((*member.date_time, 0, 0, -1))

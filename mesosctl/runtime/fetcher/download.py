@@ -1,4 +1,4 @@
-"""Gets the content of one URI for the fetcher, which puts a task's files into its sandbox.
+"""Gets the content of one URI for the fetcher, the program that puts a task's files into the task's sandbox.
 
 A URI is downloaded by http, https or ftp, or copied from a local file. For http and https, the proxy variables in the
 environment apply. Credentials in a URI are sent only to that URI's server, and appear in no message.
@@ -83,7 +83,8 @@ def _download_remote(uri: str, file: IO[bytes], stall_seconds: float, proxy_reco
 
 class _HttpsHandler(urllib.request.HTTPSHandler):
     def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
-        # Loading the system's CA certificates takes time, so it is done here, and not for downloads over plain http.
+        # Loading the system's CA certificates takes time. They are loaded only here, so that downloads over plain http
+        # need not wait for them.
         return self.do_open(http.client.HTTPSConnection, req, context=client_tls.create_context())
 
 
@@ -98,6 +99,7 @@ class _ProxyRecorder(urllib.request.BaseHandler):
 
     def default_open(self, request: urllib.request.Request) -> None:
         """Record the proxy. urllib calls this method for every request, and then goes on to the next handler."""
+        # The URL's host and port: the text between "://" and the next slash.
         server = request.full_url.partition("://")[2].partition("/")[0]
         proxy_url = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
         is_direct = urllib.request.proxy_bypass(server)
@@ -109,6 +111,7 @@ def _build_request(uri: str) -> urllib.request.Request:
     """Build the request for a URI, which may contain credentials, spaces or non-ASCII characters."""
     address, credentials = split_login(uri)
     parts = urlsplit(address)
+    # Encode a non-ASCII host name as punycode, and percent-encode everything after the host and port.
     host = parts.netloc if parts.netloc.isascii() else parts.netloc.encode("idna").decode()
     path_and_query = quote(address.partition("://")[2].removeprefix(parts.netloc), _UNESCAPED)
 
@@ -116,7 +119,8 @@ def _build_request(uri: str) -> urllib.request.Request:
         return urllib.request.Request(f"{parts.scheme}://{host}{path_and_query}")
 
     user, _, password = map(unquote_to_bytes, credentials.partition(":"))
-    if parts.scheme == "ftp":  # urllib logs in by itself
+    # For ftp, the credentials stay in the URL, where urllib's ftp handler looks for them.
+    if parts.scheme == "ftp":
         return urllib.request.Request(f"ftp://{quote(user, '')}:{quote(password, '')}@{host}{path_and_query}")
 
     request = urllib.request.Request(f"{parts.scheme}://{host}{path_and_query}")
@@ -132,6 +136,7 @@ class _RedirectHandler(urllib.request.HTTPRedirectHandler):
         if standard_request is None:
             return None
 
+        # Build the next request anew, because the redirect's URL may also contain credentials or characters to encode.
         next_request = _build_request(standard_request.full_url)
         authorization = req.get_header(_AUTHORIZATION)
         if (

@@ -23,8 +23,9 @@ from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_credentials import without_url_credentials
 
 _MODULES_TO_PRELOAD = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
-"""Modules that the standard library imports only on demand. They are loaded in advance, because the task's user may not
-be allowed to read them.
+"""Modules that the standard library imports only on demand.
+
+`main` imports them before it switches to the task's user, who may not be allowed to read their files.
 """
 
 
@@ -41,7 +42,8 @@ def fetch(plan: Plan) -> None:
 def _fetch_item(item: Item, plan: Plan, tree: SandboxTree) -> None:
     """Download one URI or copy it from the cache, and unpack it if it is an archive that should be extracted.
 
-    A cached archive is unpacked straight from the cache, without a copy in the sandbox.
+    `item.cached` is the path of the file in the agent's cache, or None if the URI must be downloaded. A cached archive
+    is unpacked straight from the cache, without a copy in the sandbox.
     """
     name = item.output_file or basename(item.uri)
     must_unpack = item.extract and not item.executable and is_archive(name)

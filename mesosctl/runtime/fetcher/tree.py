@@ -1,8 +1,11 @@
 """Creates files, directories and links inside a task's sandbox, and refuses to write anywhere else.
 
-Everything that the fetcher writes goes through this module, so that a malicious archive cannot escape from the sandbox.
-An archive may create a symbolic link that points anywhere. However, nothing is written through a link that leaves the
-sandbox. If a new entry has the name of an existing link, it replaces the link instead of following it.
+The fetcher downloads and unpacks a task's files. All its writes go through this module, so that a malicious archive
+cannot escape from the sandbox. An archive may create a symbolic link that points anywhere, but nothing is written
+through a link that leaves the sandbox. A new entry with the name of such a link replaces the link.
+
+The agent makes the task's volumes available as symbolic links in the sandbox. A downloaded file may be written through
+those links, but the contents of an archive may not.
 
 Paths are resolved relative to the sandbox, because the task's user may not be allowed to read the directories above the
 sandbox.
@@ -44,8 +47,9 @@ class SandboxTree:
         read-only directory.
         """
         self._resolved_parents: dict[str, str] = {}
-        """A cache from the names of directories to their resolved paths. It is cleared when a link is created or
-        removed.
+        """A cache from the names of directories to their resolved paths.
+
+        The cache is cleared when a link is created, and when a link or directory is removed.
         """
 
     @contextmanager
@@ -98,7 +102,8 @@ class SandboxTree:
 
     def finish(self) -> None:
         """Set the modes and times of the directories, once all entries have been written."""
-        # The reverse order handles each directory before its parent. The parent's new mode might deny access to it.
+        # The reverse order handles each directory before its parent, because the parent's new mode might deny access to
+        # the directory.
         for path, (mode, time) in sorted(self._directories.items(), reverse=True):
             # The agent may have created the directory for a volume. The fetcher runs as the task's user, and is not
             # allowed to change such a directory.
@@ -111,7 +116,10 @@ class SandboxTree:
         self._resolved_parents.clear()
 
     def _prepare_path(self, name: str, *, is_file: bool = True, into_volumes: bool = False) -> str:
-        """Validate the name of an entry, create the directories above it, and return its path."""
+        """Validate the name of an entry, create the directories above the entry, and return the entry's path.
+
+        `is_file` says whether the entry is a regular file. Only a regular file may have the name of a log file.
+        """
         parts = [part for part in name.split("/") if part not in ("", ".")]
         if name.startswith("/") or not parts or ".." in parts:
             raise _make_escape_error(name)
@@ -134,8 +142,8 @@ class SandboxTree:
         """Follow the symbolic links in a directory's path, and return the resulting path.
 
         `parts` are the components of the path, and `name` is the entry to mention in errors. Raises FetchError if the
-        path leads out of the sandbox. The exception is a link to a volume, which is accepted and left unresolved if
-        `into_volumes` is set.
+        path leads out of the sandbox. If `into_volumes` is set, however, a link to a volume is accepted and left
+        unresolved.
         """
         resolved: list[str] = []
         # A stack, with the next component at its end.

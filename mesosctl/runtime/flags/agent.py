@@ -186,9 +186,10 @@ class AgentFlags(MesosFlags):
     def confines(self, user: str | None) -> bool:
         """Return whether the tasks of `user` must be kept from gaining privileges through setuid programs.
 
-        The flag `confined_users` lists the accounts to confine. In addition, each Marathon group can have an account of
-        its own, whose name begins with the prefix in the flag `group_users`. If that prefix is `app`, for example, then
-        listing `app` in `confined_users` also confines all accounts named `app-…`.
+        The flag `confined_users` lists the accounts to confine. The list may also cover the accounts that are created
+        for Marathon's app groups. The names of those accounts begin with the value of the flag `group_users` and a
+        dash. For example, if `group_users` is `app` and `confined_users` contains `app`, then the account `app-shop` is
+        confined.
         """
         confined_names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
         is_group_account = self.group_users in confined_names and (user or "").startswith(f"{self.group_users}-")

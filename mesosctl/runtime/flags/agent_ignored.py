@@ -1,9 +1,12 @@
 """Lists the flags and isolators of Apache Mesos' agent that mesosctl's agent accepts but ignores, with the reasons.
 
-Accepting them lets an agent start with an existing configuration. An entry is `harmless` if nothing is lost by ignoring
-it, and `unsupported` if it asks for something that this runtime does not do. The first argument is the reason that
-warnings show. Flags without a default follow as strings, and flags with a default as keyword arguments. The form
-`*("a", "b")` only keeps several names on one line.
+Because they are accepted, an agent can start with an existing configuration. Two functions declare them:
+
+- `harmless(...)` is for flags whose absence changes nothing that the user relies on.
+- `unsupported(...)` is for flags that ask for something that mesosctl's agent does not do.
+
+Both functions take the reason first, which the agent shows in a warning. Flags without a default follow as strings, and
+flags with a default as keyword arguments. The form `*("a", "b")` only makes the formatter keep names on one line.
 """
 
 from __future__ import annotations

@@ -1,16 +1,17 @@
 """Declares and parses the command-line flags of the runtime's servers, and renders their `--help`.
 
-A program declares its flags in a subclass of `Flags`, with a typed attribute for each:
+A program declares its flags in a subclass of `Flags`, with a typed attribute for each flag:
 
     port: int = flag(INTEGER, "5051", "Port to listen on.")
 
-The class's `STYLE` defines how flags are written on the command line and in the environment. `load` parses them, and
-returns an instance whose attributes hold the values.
+The subclass's `STYLE` defines how flags are written on the command line and in the environment. `load` parses the
+flags, and returns an instance whose attributes hold the values.
 
 Some flags of Apache Mesos and Marathon have no effect in this runtime. They are accepted but ignored, so that a program
-still starts with an existing configuration. The class's `ACCEPTED` declares each as `harmless` or `unsupported`, with a
-reason. The `/flags` endpoint shows these flags, and setting them causes a warning in the log. `mesosctl validate` and
-`mesosctl check` also warn about unsupported flags, which they read from the generated `settings/unsupported-flags.txt`.
+still starts with an existing configuration. In the names `ACCEPTED` and `accepted`, the word always means "accepted but
+ignored". Each such flag is declared as `harmless` or `unsupported`, with a reason. The `/flags` endpoint shows these
+flags, and setting one causes a warning in the log. The unsupported flags are also written to the generated file
+`settings/unsupported-flags.txt`, so that `mesosctl validate` and `mesosctl check` can warn about them.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class IgnoredFlag(msgspec.Struct, frozen=True):
 
     reason: str
     is_harmless: bool
-    """False if someone who sets the flag expects something that will not happen."""
+    """Whether nothing is lost by ignoring the flag. False if the flag asks for something that will not happen."""
     default: str | None = None
     """The value that `/flags` shows by default. Setting the flag to this value causes no warning."""
 
@@ -84,7 +85,7 @@ class FlagError(Exception):
 class Style(Protocol):
     """The syntax of flags on the command line and in the environment, and the wording of errors.
 
-    Mesos and Marathon each have their own.
+    Mesos has one style, and Marathon has another.
     """
 
     def collect_given_flags(
@@ -109,8 +110,8 @@ class Style(Protocol):
 def flag(kind: FlagKind[T], default: str, help: str) -> T:
     """Declare a flag that always has a value.
 
-    At run time the result is a `Declaration` with an empty name. `Flags.declarations` later fills in the name of the
-    attribute. The cast makes type checkers see the attribute as the parsed value.
+    At run time the result is a `Declaration` with an empty name. `Flags.declarations` later names the flag after the
+    class attribute that holds it. The cast makes type checkers see the attribute as the parsed value.
     """
     return cast(T, Declaration("", kind, default, help))
 
@@ -126,10 +127,10 @@ def required(kind: FlagKind[T], help: str) -> T:
 
 
 class Flags:
-    """The base class of every program's flags, with the flags that all programs share.
+    """The base class of every program's flags. It also declares the flags that all programs share.
 
-    In the class, an attribute holds the flag's `Declaration`. In an instance, it holds the parsed value. This is not a
-    dataclass, because defining a dataclass with so many fields would add 10 ms to each start.
+    On the class, an attribute holds the flag's `Declaration`. On an instance, the attribute holds the parsed value.
+    This class is not a dataclass, because defining a dataclass with so many fields would add 10 ms to each start.
     """
 
     ACCEPTED: ClassVar[Mapping[str, IgnoredFlag]] = {}
@@ -145,8 +146,8 @@ class Flags:
     """The flags in `ACCEPTED` that are written without a value."""
     STYLE: ClassVar[Style]
 
-    # The code that all servers share reads these logging settings. They are not flags here, but a subclass can declare
-    # them as flags.
+    # The logging setup of every server reads these three attributes. Here they are ordinary attributes. A subclass can
+    # redeclare them as flags.
     log_dir: str | None = None
     logging_level: str
     quiet: bool = False

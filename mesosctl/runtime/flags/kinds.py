@@ -21,10 +21,11 @@ T = TypeVar("T")
 
 
 class FlagKind(msgspec.Struct, Generic[T], frozen=True):
-    """A type of flag values, defined by the functions that parse and format them.
+    """A type of flag values, defined by the functions that parse and format the values.
 
-    `read` parses a flag's text, and raises ValueError if the text is invalid. `write` turns a value back into text. If
-    `from_file` is set, a text of the form `file:///path` is replaced by the content of that file before it is parsed.
+    `read` parses a flag's text, and raises ValueError if the text is invalid. `write` turns a value back into text.
+    `is_switch` marks a boolean flag, which can be given without a value. If `from_file` is set, a text of the form
+    `file:///path` is replaced by the content of that file before `read` is called.
     """
 
     read: Callable[[str], T]
@@ -91,7 +92,7 @@ def parse_rate(text: str) -> float:
 
 
 def parse_percentage(text: str) -> float:
-    """Parse "95%" into a share from 0 to 1. Raises ValueError."""
+    """Parse "95%" into a fraction from 0 to 1. Raises ValueError."""
     match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?)%", text.strip())
     if not match or float(match[1]) > 100:
         raise ValueError(f"Expecting a percentage (e.g., 95%), not '{text}'")
@@ -162,7 +163,7 @@ SECRET_TEXT: FlagKind[str] = FlagKind(str, lambda text: "****")
 PATH: FlagKind[str] = FlagKind(lambda text: text.removeprefix("file://"), str, from_file=False)
 """The path of a file, which the program opens itself, with or without the prefix `file://`."""
 ZOOKEEPER: FlagKind[str] = FlagKind(str, lambda text: re.sub(r"(zk://[^:/]*):[^/]*@", r"\1:****@", text))
-"""The address of a master or of its ZooKeeper. It is shown without its password."""
+"""The address of a master, or a zk:// URL for finding the master. A password in the URL is shown as `****`."""
 INTEGER: FlagKind[int] = FlagKind(_read_integer, str)
 COUNT: FlagKind[int] = FlagKind(_read_count, str)
 """An integer of at least 1."""

@@ -2,14 +2,17 @@
 
 A Mesos task can have two kinds of checks:
 
-- A plain check only informs the framework. Every change of its result is reported.
-- A health check gets the task killed if it fails too often in a row. Its first success, every failure and every
-  recovery are reported. Failures do not count during the initial grace period, unless the check has already succeeded.
+- A plain check only informs the framework. Every change of the result is reported.
+- A health check gets the task killed after too many failures in a row. The first success, every failure and every
+  recovery are reported.
+
+The first attempt of a check waits for an *initial delay*. A health check also has a *grace period*, which begins when
+the task starts. Failures during the grace period do not count, unless the check has already succeeded once.
 
 As in Apache Mesos (src/checks/), the interval of a check runs from the end of one attempt to the start of the next. An
-attempt that never reached the task, for example because the agent was down, yields a `NotTried` and does not count.
+attempt may never reach the task, for example because the agent is down. It then yields a `NotTried` and does not count.
 
-Three labels of the task adjust its health check:
+Three labels of the task adjust the health check:
 
 - `CHECK_STARTS_EARLY` adds attempts during the initial delay.
 - `CHECK_REPORTS_EARLY` reports failures during the grace period too, without counting them.
@@ -42,7 +45,7 @@ from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCh
 from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, CHECK_STARTS_EARLY, label_value
 
 _EARLY_INTERVAL_SECONDS = 1.0
-"""The interval between the attempts that a health check makes during its initial delay, if it starts early."""
+"""The interval between the extra attempts that the label `CHECK_STARTS_EARLY` adds during the initial delay."""
 
 
 class CheckProber(Protocol):
@@ -106,7 +109,10 @@ def make_empty_check_status(check: CheckInfo | None) -> CheckStatusInfo | None:
 
 
 def make_check_status(check: CheckInfo, result: Result) -> CheckStatusInfo:
-    """Wrap a result in the Mesos message for the check's type."""
+    """Wrap a result in the Mesos message for the check's type.
+
+    The result is an exit code, an HTTP status, or whether a TCP connection was accepted. None means "no result".
+    """
     match check.type:
         case CheckInfo.Type.COMMAND:
             return CheckStatusInfo(type=check.type, command=CheckStatusInfo.Command(result))
@@ -241,7 +247,8 @@ class _CheckLoop:
         self._cancel_probe = self._prober.probe(self._target, self._on_attempt_done)
 
     def _on_timeout(self) -> None:
-        # The result is None, which counts as a failure, or a `NotTried` if the attempt had not reached the task.
+        # A timeout normally gives the result None, which counts as a failure. But if the attempt had not reached the
+        # task yet, cancelling returns a `NotTried`, which does not count.
         result = self._cancel_attempt()
         self._on_attempt_done(result, f"No answer within {self._timing.timeout:g} s")
 

@@ -54,7 +54,7 @@ class LoopProber:
         """The attempts in progress. They are kept here because asyncio holds only weak references to its tasks."""
 
     def probe(self, target: Target, done: ResultHandler) -> CancelAttempt:
-        """Start an attempt that calls `done` with its result, and return a function that cancels it."""
+        """Start an attempt that calls `done` with its result, and return a function that cancels the attempt."""
         task = asyncio.get_running_loop().create_task(self._run_attempt(target, done))
         self._attempts.add(task)
         task.add_done_callback(self._attempts.discard)
@@ -98,7 +98,8 @@ class LoopProber:
 class IndirectProber:
     """Checks a container whose commands are started by another program: the agent or the Docker engine.
 
-    If an attempt times out while it waits for that program, it does not count as a failure of the task.
+    An attempt may time out before that program has started the command. Such a timeout does not count as a failure of
+    the task.
     """
 
     def __init__(
@@ -110,9 +111,12 @@ class IndirectProber:
     ) -> None:
         """Create a prober for one container.
 
-        `run` asks the other program to run a command in the container. Its second argument is an event, and `run` sets
-        the event once the command is running. If an attempt times out while the event is not set, the attempt's result
-        is `not_tried`. `failed` and `host` are as for `LoopProber`.
+        `run` asks the other program to run a command in the container. The second argument of `run` is an event, which
+        `run` sets once the command is running. If an attempt times out while the event is not set, the attempt's result
+        is `not_tried`.
+
+        `failed` is a callback that receives the reason when an attempt ends without a result. `host` is the address at
+        which the task listens. The default is this host's loopback address.
         """
         self._run = run
         self._report_problem = failed
@@ -174,15 +178,18 @@ async def fetch_http_status(url: str, host_name: str | None = None) -> int:
 
 
 def _resolve_redirect(url: str, location: str, host_name: str | None) -> str | None:
-    """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response."""
+    """Return the URL to request after a redirect, or None if the redirect itself counts as the task's response.
+
+    `url` was just requested, with `host_name` in the Host header. `location` is the response's Location header.
+    """
     requested, target = urlsplit(url), urlsplit(urljoin(url, location))
     if target.netloc not in (requested.netloc, host_name):
-        # The redirect leads to another server. A check with a `host_name` belongs to an app behind the cluster's load
-        # balancer, and must not follow it. The request could reach the load balancer, and be answered by the app's
-        # previous version instead of by this task.
+        # The redirect leads to another server. Only apps behind the cluster's load balancer have a `host_name`. For
+        # such an app, the other server could be the load balancer, which might pass the request to the app's previous
+        # version instead of to this task. So the redirect is followed only without a `host_name`.
         return None if host_name else target.geturl()
     if target.scheme != requested.scheme:
-        # The app redirects from http to https, for example, because it expects a proxy to provide TLS. Following the
+        # For example, the app redirects from http to https because it expects a proxy to provide TLS. Following the
         # redirect would fail, since the task's port cannot speak both protocols.
         return None
     # Keep connecting to the task's own address, even if the redirect names `host_name`.

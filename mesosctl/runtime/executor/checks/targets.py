@@ -1,8 +1,10 @@
 """Describes what a task's check probes, and which results count as success.
 
-A target is a command, an HTTP request or a TCP connection. Mesos has two messages for checks, `CheckInfo` and
-`HealthCheck`. Both are converted to the same targets, so that the code which schedules and runs checks can treat them
-alike.
+A target is a command, an HTTP request or a TCP connection. A check probes its target at intervals, and each probe is
+called an attempt.
+
+Mesos has two messages for checks, `CheckInfo` and `HealthCheck`. Both are converted to the same targets, so that the
+same code can schedule and run them.
 """
 
 from __future__ import annotations
@@ -44,18 +46,19 @@ class TcpTarget(msgspec.Struct, frozen=True):
 
 Target = CommandTarget | HttpTarget | TcpTarget
 Result = int | bool | None
-"""The result of an attempt: an exit code, an HTTP status, or whether a connection was accepted. None means that there
-is no result, because the attempt timed out or could not be made.
+"""The result of an attempt: an exit code, an HTTP status, or whether a connection was accepted.
+
+None means that there is no result, because the attempt timed out or could not be made.
 """
 
 
 class NotTried(Enum):
-    """The reason why an attempt never reached the task, and therefore says nothing about its health."""
+    """The reason why an attempt never reached the task. Such an attempt says nothing about the task's health."""
 
     NO_AGENT = auto()
-    """The agent, which runs the check commands of a pod, was down or frozen, or the agent's certificate had expired."""
+    """The agent was down or frozen, or its certificate had expired. A pod's check commands run through the agent."""
     NO_ENGINE = auto()
-    """The Docker engine, which runs the check commands in its containers, was down, starting or frozen."""
+    """The Docker engine was down, starting or frozen. A Docker task's check commands run through the engine."""
 
 
 class ResultHandler(Protocol):
