@@ -154,9 +154,11 @@ def _is_same_server(before: str, after: str) -> bool:
     A change from http to https on the default ports also counts as the same server.
     """
     old, new = urlsplit(before), urlsplit(after)
-    old_service, new_service = ((url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (old, new))
-    is_upgrade_to_https = old_service == ("http", 80) and new_service == ("https", 443)
-    return old.hostname == new.hostname and (old_service == new_service or is_upgrade_to_https)
+    old_scheme_and_port, new_scheme_and_port = (
+        (url.scheme, url.port or _DEFAULT_PORTS.get(url.scheme)) for url in (old, new)
+    )
+    is_upgrade_to_https = old_scheme_and_port == ("http", 80) and new_scheme_and_port == ("https", 443)
+    return old.hostname == new.hostname and (old_scheme_and_port == new_scheme_and_port or is_upgrade_to_https)
 
 
 def _describe_error(error: Exception) -> str:
