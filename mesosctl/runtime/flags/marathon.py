@@ -34,18 +34,21 @@ ENVIRONMENT_PREFIX = "MARATHON_"
 _APP_VARIABLE_PREFIX = "MARATHON_APP_"
 """Variables with this prefix are not read as flags.
 
-Marathon sets such variables for every app that it starts. This process may itself be an app of another Marathon, and
-must not reject them as unknown flags.
+Marathon sets variables such as MARATHON_APP_ID for every app that it starts. This process may itself run as an app of
+another Marathon. It would then reject those variables as unknown flags.
 """
 _DISABLE_PREFIX = "disable_"
 
 
 class MarathonStyle:
-    """Marathon's syntax for flags, and its error messages. This implements `base.Style`."""
+    """Marathon's syntax for flags, and its error messages. `base.load` calls these methods to parse the flags."""
 
     def collect_given_flags(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
+        """Return the unparsed value of each flag that is set, by name, and a list of warnings, which is always
+        empty.
+        """
         given = dict(_parse_environment(declared, environment))
         for name, value in _parse_arguments(declared, arguments):
             if name in given:
@@ -79,7 +82,8 @@ def _parse_environment(
 
         name, value = _look_up_flag(by_lowercase_name, variable.removeprefix(ENVIRONMENT_PREFIX).lower(), variable)
         declaration = declared[name]
-        # `value` is already "false" for MARATHON_DISABLE_NAME. Otherwise it comes from the variable.
+        # A variable such as MARATHON_DISABLE_HA has already given `value` the text "false". For any other variable,
+        # `value` is still None, and is now taken from the variable's text.
         if value is None and text:
             value = text
         elif value is None and declaration.kind.is_switch:
@@ -118,10 +122,10 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 
 
 def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin: str) -> tuple[str, str | None]:
-    """Return the declared name of a flag, and the value that its spelling implies.
+    """Return the declared name of a flag, and the value that the way of writing the name implies.
 
-    The implied value is "false" for `disable_NAME`, and None otherwise. Raises FlagError for an unknown flag. `origin`
-    is the variable or argument in which the name was written, and is only used in that error.
+    For example, `disable_ha` gives ("ha", "false"), and `ha` gives ("ha", None). Raises FlagError for an unknown flag.
+    `origin` is the variable or argument that contained the name, and is only used in the error message.
     """
     if written_name in declared:
         return declared[written_name].name, None
@@ -131,10 +135,10 @@ def _look_up_flag(declared: Mapping[str, Declaration], written_name: str, origin
     raise FlagError(f"Unknown flag '{written_name}' ({origin})")
 
 
-# The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that no user
-# will miss. `unsupported` declares flags that ask for a feature which this server lacks. Both take the reason first,
-# then the names of flags without a default, and then the other flags as `name="default"`. The form `*("a", "b")` only
-# keeps several names on one line.
+# The flags of the original Marathon that are accepted but have no effect here. `harmless` declares flags that can be
+# ignored without any loss. `unsupported` declares flags that ask for a feature which this server lacks. Both take the
+# reason first. Flags without a default follow as strings, and flags with a default as `name="default"`. The form
+# `*("a", "b")` only makes the formatter keep several names on one line.
 _IGNORED_FLAGS = {
     **harmless(
         "it tunes threads, queues, caches or internal time limits of Marathon on the JVM",

@@ -30,9 +30,9 @@ from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.shared.limits import ServerLimits
 from mesosctl.shared.master_limits import MASTER_LIMITS
 
-# The flags of Apache's master that are accepted but have no effect here. `harmless` declares flags that no user will
-# miss. `unsupported` declares flags that ask for a feature which this master lacks. Both take the reason first, then
-# the names of flags without a default, and then the other flags as `name="default"`.
+# The flags of Apache's master that are accepted but have no effect here. `harmless` declares flags that can be ignored
+# without any loss. `unsupported` declares flags that ask for a feature which this master lacks. Both take the reason
+# first. Flags without a default follow as strings, and flags with a default as `name="default"`.
 _IGNORED_FLAGS = {
     **COMMON_IGNORED_FLAGS,
     **unsupported(

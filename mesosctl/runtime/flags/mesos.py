@@ -26,20 +26,25 @@ COMMON_IGNORED_FLAGS = {
     **harmless("it configures the logging library of Apache Mesos", initialize_driver_logging="true", logbufsecs="0"),
     **harmless("it serves the developers of Apache Mesos", memory_profiling="false"),
 }
-"""The flags of both Apache's master and its agent that are accepted but have no effect in this implementation.
+"""The flags that are accepted but have no effect, in both the master and the agent.
 
-`harmless` declares flags that no user will miss. `unsupported` declares flags that ask for a feature which this
-implementation lacks. Both take the reason first, then the names of flags without a default, and then the other flags as
-`name="default"`.
+`harmless` declares flags that can be ignored without any loss. `unsupported` declares flags that ask for a feature
+which this implementation lacks. Both take the reason first. Flags without a default follow as strings, and flags with a
+default as `name="default"`.
 """
 
 
 class MesosStyle:
-    """Mesos' syntax for flags, and its error messages. This implements `base.Style`."""
+    """Mesos' syntax for flags, and its error messages. `base.load` calls these methods to parse the flags."""
 
     def collect_given_flags(
         self, declared: Mapping[str, Declaration], arguments: Sequence[str], environment: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
+        """Return the unparsed value of each flag that is set, by name, and a list of warnings.
+
+        `declared` has the known flags by name. It also lists a flag under its former names, so `declared[name].name` is
+        the current name.
+        """
         given, warnings = _parse_environment(declared, environment)
         return given | _parse_arguments(declared, arguments), warnings
 
@@ -89,10 +94,10 @@ def _parse_arguments(declared: Mapping[str, Declaration], arguments: Sequence[st
 
 
 def _split_arguments(declared: Mapping[str, Declaration], arguments: Sequence[str]) -> Iterator[tuple[str, str | None]]:
-    """Yield each flag's name as it was written, in lower case, and its value or None. Stops at `--`.
+    """Yield each flag's name as it was written, in lower case, and the flag's value or None. Stops at `--`.
 
-    A flag without `=` takes the next argument as its value. The exceptions are a switch, and a next argument that
-    begins with `--`.
+    A flag without `=` takes the next argument as its value, unless the flag is a switch or that argument begins with
+    `--`.
     """
     indexes = iter(range(len(arguments)))
     for index in indexes:
@@ -131,7 +136,8 @@ def _resolve_value_text(declaration: Declaration, text: str | None, negated: boo
     Raises FlagError if a flag that is not boolean is written like a switch, or if `--no-name` has a value.
     """
     name = declaration.name
-    # An ignored flag is declared as text, so only its default shows that it is boolean.
+    # Flags that are accepted but ignored are all declared as text. Such a flag counts as boolean if its default is
+    # "true" or "false".
     is_boolean = declaration.kind.is_switch or declaration.default in ("true", "false")
     if negated and not is_boolean:
         raise FlagError(f"Failed to load non-boolean flag '{name}' via 'no-{name}'")

@@ -35,7 +35,7 @@ CALL_SECONDS = 60.0
 MAX_REDIRECTS = 3
 
 _LOST_SUBSCRIPTION_TEXTS = ("Framework cannot be found", "stream ID")
-"""Texts that identify a master's response (with status 400) to a call whose subscription has ended."""
+"""If an error response contains one of these texts, the master no longer knows the subscription."""
 
 
 class LostError(ConnectionError):
@@ -43,16 +43,17 @@ class LostError(ConnectionError):
 
 
 class MasterConnection:
-    """A connection to the masters that holds one subscription at a time.
+    """Connects a scheduler to the masters, with one subscription at a time.
 
-    Its methods raise RefusedError, ConnectionError and its subclasses, and aiohttp.ClientError.
+    The methods raise RefusedError, ConnectionError and its subclasses, and aiohttp.ClientError.
     """
 
     def __init__(self, credential: Credential | None, tls: Client | None, media_type: MediaType) -> None:
         """Create the HTTP session. `tls` holds the client's TLS settings, or is None if TLS is not configured."""
         self._tls_choice = TlsChoice(tls)
-        """Chooses between HTTPS and plain HTTP for each master. After a failed request, it probes which of the two the
-        master speaks.
+        """Chooses between HTTPS and plain HTTP for each master.
+
+        After a failed request, this object tests which of the two protocols the master speaks.
         """
         self._has_credential_without_tls = credential is not None and tls is None
         self._has_warned = False
@@ -88,10 +89,10 @@ class MasterConnection:
     async def subscribe(self, master: str, call: Call, *, is_elected: bool) -> AsyncGenerator[Event, None]:
         """Subscribe at `master` (host:port), and yield its events until the stream ends.
 
-        A master that does not lead redirects to the leader, and the redirect is normally followed.
+        A master that is not the leader redirects to the leader, and the redirect is normally followed.
 
         `is_elected` means that ZooKeeper lists `master` as the leader. If such a master redirects, it has not noticed
-        its election yet and points to the former leader. The former leader may hang, so this method raises LostError
+        its election yet, and points to the former leader. The former leader may hang, so this method raises LostError
         instead of following the redirect.
         """
         url = URL(f"http://{master}{PATH}")
@@ -144,9 +145,9 @@ class MasterConnection:
     async def _choose_tls(self, host: str, port: int) -> Client | None:
         """Return the TLS settings to use for a master, or None for plain HTTP.
 
-        A scheduler may have a credential but no TLS settings. To protect the credential, it still uses HTTPS if the
-        master offers HTTPS. The certificate cannot be verified then, and a warning is logged once. The credential is
-        sent in clear text only if the master accepts nothing but plain HTTP.
+        A scheduler may have a credential but no TLS settings. To protect the credential, HTTPS is still used if the
+        master offers HTTPS. Without TLS settings the master's certificate cannot be verified, so a warning is logged
+        once. The credential is sent in clear text only if the master accepts nothing but plain HTTP.
         """
         if not self._has_credential_without_tls:
             return await self._tls_choice.choose_settings(host, port)

@@ -109,7 +109,7 @@ class Commands:
             await self._scheduler.decline([offer])
 
     async def _handle_status(self, status: TaskStatus) -> None:
-        """Record and print the new state of a task. Queue its command again if it failed and has attempts left."""
+        """Record and print the new state of a task. If the task failed and its job has attempts left, retry the job."""
         job = next((job for job in self._jobs if job.task_id == status.task_id), None)
         if job is None or job.done:
             return

@@ -36,8 +36,8 @@ ACKNOWLEDGE_SECONDS = 5.0
 class Shutdown(msgspec.Struct, frozen=True):
     """The last event, which tells the executor to stop its tasks, report their final statuses and exit.
 
-    It comes when the agent asks for a shutdown, or when the agent is gone for good. After `grace_seconds`, the agent
-    kills whatever still runs.
+    This event arrives when the agent asks for a shutdown, or when the agent is gone for good. After `grace_seconds`,
+    the agent kills whatever still runs.
     """
 
     grace_seconds: float
@@ -56,7 +56,7 @@ class Executor:
         Raises KeyError or ValueError if the environment was not set up by an agent.
         """
         self._link = AgentLink(environment)
-        """The HTTP connection to the agent. It reconnects by itself, and calls back into this object."""
+        """The HTTP connection to the agent. The link reconnects by itself, and calls methods of this `Executor`."""
         self._status_updates = Reports(self._link.identity, LoopClock(), self._link.send)
         """Sends the status updates, and keeps each until the agent has acknowledged it."""
         self._unacknowledged_tasks: dict[str, TaskInfo] = {}

@@ -1,7 +1,7 @@
-"""Explicit task reconciliation for a scheduler: asks the master for the state of tasks until it has reported on each.
+"""Explicit task reconciliation: a scheduler asks the master for the state of tasks until each task has a status.
 
 The request is repeated at growing intervals, as docs/reconciliation.md of Apache Mesos recommends. The master may be
-unable to answer for a while, for example after a failover, until the agents have reregistered.
+unable to answer for a while. After a failover, for example, it must wait for the agents to reregister.
 
 `session.Session` uses this module. The module does no I/O.
 """

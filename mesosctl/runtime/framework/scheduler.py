@@ -47,10 +47,10 @@ log = logging.getLogger(__name__)
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 15.0
 NEW_LEADER_RETRY_SECONDS = 0.05
-"""The longest wait before the first retry with a newly elected leader.
+"""The longest wait before the first retry, if the subscription to a newly elected leader fails.
 
-The first attempt to subscribe often fails only because the master has not noticed its election yet. A retry a moment
-later usually succeeds.
+That first attempt often fails only because the master has not noticed its election yet. A retry a moment later usually
+succeeds.
 """
 
 _Type = Call.Type
@@ -101,7 +101,9 @@ class Scheduler:
         self._guard = guard
 
         self._session = Session(info, LoopClock(), self)
-        """The state that outlasts a connection, such as the framework's id. It also watches the master's heartbeats."""
+        """Keeps the state that outlasts a connection, such as the framework's id, and watches the master's
+        heartbeats.
+        """
         self._backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         self._connection: MasterConnection
 
@@ -206,8 +208,8 @@ class Scheduler:
                 self.reconnect(f"A call failed: {_describe_error(error)}")
             was_accepted = False
 
-        # Record the call even if it was lost. If it suppresses roles or changes the framework's info, the next
-        # subscription repeats that change.
+        # Tell the session about the call even if the call was lost. The session remembers changes to the suppressed
+        # roles and to the framework's info, and includes them in the next SUBSCRIBE call.
         self._session.called(call)
         return was_accepted
 
@@ -240,7 +242,7 @@ class Scheduler:
         return await self.call(Call(type=_Type.REVIVE, revive=Call.Revive(tuple(roles))))
 
     async def suppress(self, roles: Iterable[str] = ()) -> bool:
-        """Stop offers until `revive`, for the given roles or else for all roles. This outlasts a reconnection."""
+        """Stop offers until `revive`, for the given roles or else for all roles, even across reconnections."""
         return await self.call(Call(type=_Type.SUPPRESS, suppress=Call.Suppress(tuple(roles))))
 
     async def kill(
@@ -351,8 +353,8 @@ class Scheduler:
     def _choose_address(self, leader: MasterInfo) -> str:
         """Return the host:port at which to contact a master.
 
-        The host is normally an IP address. It is the master's host name if the TLS settings verify certificates by host
-        name.
+        The host is normally an IP address. If the TLS settings verify certificates by host name, the master's host name
+        is used instead.
         """
         port = leader.address.port if leader.address else leader.port
         verifies_hostname = self._tls and not self._tls.by_address
@@ -395,8 +397,8 @@ class Scheduler:
 
         reason = self._reconnect_reason or (_describe_error(error) if error else "The master closed the connection")
         if self._tearing_down:
-            # A master closes the stream before it answers a TEARDOWN call. Return here, because `give_up` below would
-            # make that unanswered call fail.
+            # A master closes the stream before it answers a TEARDOWN call. Return here, because `give_up` below makes
+            # all unanswered calls fail, including the TEARDOWN.
             return
 
         self._connection.give_up()
@@ -428,7 +430,7 @@ class Scheduler:
 
 
 def _is_elected(leader: MasterInfo) -> bool:
-    """Check whether the leader was found through ZooKeeper, as opposed to being given as a fixed address."""
+    """Return whether the leader was found through ZooKeeper. A leader that was given as a fixed address has no id."""
     return bool(leader.id)
 
 

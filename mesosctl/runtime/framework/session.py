@@ -62,9 +62,8 @@ class Outside(Protocol):
 class Session:
     """The state of a scheduler across its connections.
 
-    The scheduler tells the session what happens. For each connection, it calls `connecting` first. It then calls
-    `received` for every event from the master, and `called` after every call to the master. Finally it calls
-    `disconnected`.
+    For each connection, the scheduler first calls `connecting`. The scheduler then calls `received` for every event
+    from the master, and `called` after every call to the master. When the connection ends, it calls `disconnected`.
     """
 
     def __init__(self, info: FrameworkInfo, clock: Clock, outside: Outside) -> None:
@@ -132,9 +131,9 @@ class Session:
             self._watchdog.cancel()
 
     def called(self, call: Call) -> None:
-        """Record a call that the scheduler has sent, if the call changes suppressed roles or the framework's info.
+        """Remember how a call has changed the suppressed roles or the framework's info. Other calls are ignored.
 
-        Later subscriptions repeat these settings, so they take effect even if the call itself was lost.
+        Every later SUBSCRIBE call includes these settings, so they take effect even if the original call was lost.
         """
         match call.type:
             case Call.Type.SUPPRESS:
