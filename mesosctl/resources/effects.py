@@ -30,9 +30,10 @@ ADDED_KIND_BY_TYPE: dict[type[Resource], str] = {File: "file", Directory: "folde
 
 
 def parse_effects(resource: Resource, message: str) -> tuple[HostEffect, ...]:
-    """Return the effects that `message`, the host's report about this resource, describes.
+    """Return the effects described by `message`, which is the host's report about this resource.
 
-    An unknown message becomes a single effect, which has the general verb CHANGE and quotes the message's first line.
+    An unknown message becomes a single effect. That effect has the general verb CHANGE, and quotes the message's first
+    line.
     """
     if not message:
         return ()
@@ -66,7 +67,7 @@ def parse_effects(resource: Resource, message: str) -> tuple[HostEffect, ...]:
 def _describe_target(resource: Resource) -> str:
     """Return the name of the resource in plans and logs.
 
-    For a file, an archive or a service, that is just the path or the name. Any other resource is given by its id, which
+    A file or an archive is named by its path, and a service by its name. Any other resource is named by its id, which
     includes its kind, as in `directory /etc/mesos`.
     """
     if isinstance(resource, File | FileReverted | Archive):

@@ -1,14 +1,16 @@
 """Compiles a list of resources (files, packages, services …) into one POSIX sh program for a host.
 
-The program checks each resource. Unless it is a dry run, it also changes the resources that differ. It prints a result
-line for each resource; `reader.py` documents and parses those lines.
+The program checks whether each resource is in its desired state. Unless it is a dry run, it also changes the resources
+that differ. It prints a result line for each resource; `reader.py` documents and parses those lines.
 
-A program has two parts. The "prelude" defines the shell functions that do the work. They come from the `*.sh` files of
-this folder. Then follows one call of a prelude function for each resource, also called a "step". The first argument is
-always the resource's index in the list, as in `account 3 mesos /var/lib/mesos`. Most functions that undo a resource
-begin with `un`, as in `undirectory`.
+A program has two parts:
 
-The calls are wrapped in `main() { … }; main </dev/null; exit`, so that nothing is executed if the program's transfer is
+1. The "prelude" defines the shell functions that do the work. They come from the `*.sh` files of this folder.
+2. The "steps" are calls of those functions, one for each resource. The first argument is always the resource's index in
+   the list, as in `account 3 mesos /var/lib/mesos`. Most functions that undo a resource begin with `un`, as in
+   `undirectory`.
+
+The steps are wrapped in `main() { … }; main </dev/null; exit`, so that nothing is executed if the program's transfer is
 cut off. To start few processes, the program checks all files and directories with one `sha256sum` and one `stat`, and
 all packages with one query.
 
@@ -89,22 +91,22 @@ class Mode:
     diff: bool = False
     """Print the old content of files, so that diffs can be made."""
     only_restarts: bool = False
-    """Whether this dry run only has to find out which services would restart.
+    """Whether the purpose of this dry run is only to plan the restarts of services.
 
-    It also reports which members of a quorum lead or follow (see `asks_members`). It may report all other resources as
-    up to date, even if they differ.
+    The program then finds out which services would restart, and which servers are leaders (see `asks_members`). To save
+    time, it may report any resource as up to date if the resource has no bearing on restarts.
     """
     before_writing: bool = False
-    """Whether this dry run precedes a real run, which will skip the hosts that have nothing to do.
+    """Whether this dry run decides which hosts the following real run can skip, because they have nothing to do.
 
-    The program then also reports services that need no change, but are not ready yet. The real run must wait for those
-    services, so it must not skip their host.
+    The program then also reports services that need no change, but are not ready yet. The real run must wait for such a
+    service, and so must not skip the service's host.
     """
     asks_members: bool = True
     """Whether a dry run asks each member of a quorum, such as a ZooKeeper server, if it is the leader or a follower.
 
-    Members are restarted one at a time, and the answers decide the order. So this must be set if restarts are planned
-    from the dry run. Without the answers, all members would restart at once.
+    Members are restarted one at a time, and the answers decide the order. So this field must be True if restarts are
+    planned from the dry run. Without the answers, all members would restart at once.
     """
 
 
@@ -117,7 +119,8 @@ RESTARTS = Mode(write=False, only_restarts=True)
 class Lock:
     """The lock that a program takes or renews before it changes its host.
 
-    The lock belongs to a "run", which is one execution of a mesosctl command. A run sends many programs to many hosts.
+    The lock belongs to a "run", which is one execution of a mesosctl command. A run sends several programs to each
+    host, one after another.
     """
 
     run: str
@@ -129,9 +132,9 @@ class Lock:
     owner: str
     """The text that is shown to other operators who find the host locked."""
     action: str = ""
-    """The name of the run in the host's log of changes."""
+    """What the run does, such as `bootstrap`. The host writes this text into its log of changes."""
     client: int = 0
-    """The process id of mesosctl on `control_machine`."""
+    """The process id of the mesosctl command on `control_machine`."""
     held: bool = False
     """Whether the run has taken this lock earlier. If the lock has disappeared since then, the program fails."""
 
@@ -152,15 +155,18 @@ def compile_program(
     seconds, for one package or service step. With `unlock`, the lock is released when the program ends, even if the
     program fails.
 
-    `dirty` is for dry runs. It lists services to report as needing a restart, because the dry run of an earlier program
-    has found changes that affect them.
+    `dirty` has the names of services that a dry run must report as needing a restart. It is needed because a host gets
+    several programs in turn. The dry run of one program may find that zoo.cfg would change, while ZooKeeper's service
+    is checked by a later program.
     """
     # Set the variables that the prelude reads. The function `open_state` loads the host's record of earlier changes.
     body = [f"wants_diffs={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_compile_log_variables(resources, lock))
-    # When the prelude looks for foreign files in a service's directory, it must recognize the directories of other
-    # services. Only directories for a service's data or logs have `entries`.
+    # A directory for a service's data or logs has `entries`: patterns for the files that the service writes. The
+    # prelude treats everything else in that directory as somebody else's files. But the directory of one service may
+    # lie inside the directory of another. So the shell variable `managed` lists all these directories, and the prelude
+    # does not count them as somebody else's.
     service_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if service_directories and not mode.revert:
         body.append(f"managed={_q(' '.join(service_directories))}\n")
@@ -178,10 +184,10 @@ def compile_program(
 
 
 def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
-    """Return the resource without the fields that a dry run does not use.
+    """Return the resource without the fields that only a real run needs.
 
-    The `proxy` of a package resource is among them. The program would export the proxy variables, and they would affect
-    the checks of later resources.
+    For package resources, clearing `proxy` also prevents a side effect. The program would otherwise export the proxy
+    variables, which would affect the checks of later resources.
     """
     if isinstance(item, Command):
         return replace(item, apply="")
@@ -190,6 +196,8 @@ def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
     if isinstance(item, PackageVersions):
         return replace(item, proxy=())
     if isinstance(item, Service):
+        # `ready`, `needs` and `member` are shell commands. They test whether the service is ready, whether the services
+        # that it depends on are up, and whether it is the leader of its quorum.
         ready = item.ready if mode.before_writing and item.start else ""
         return replace(item, ready=ready, needs="", member=item.member if mode.asks_members else "")
     return item
@@ -215,19 +223,25 @@ def assemble_program(
         words = (lock.run, lock.control_machine, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
         parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_quote_words(*map(str, words))}\n")
     parts += body
-    # `speak` prints the result lines that are still buffered.
+    # The prelude buffers result lines. Its function `speak` prints what is left in the buffer.
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
     called: frozenset[str] = frozenset().union(*map(_find_called_functions, parts))
     return "".join([_build_prelude(called), *parts])
 
 
 def without_comments(script: str) -> str:
-    """Return a script without its blank lines and comment lines. Quoted text in the script must have no such lines."""
+    """Return a script without its blank lines and comment lines.
+
+    Such lines are removed even inside quotes, so no quoted text in the script may contain them.
+    """
     return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
 def without_indentation(script: str) -> str:
-    """Return a script without the tabs that begin its lines, to send less. No quoted text may depend on those tabs."""
+    """Return a script without the tabs that begin its lines, so that less has to be sent.
+
+    The tabs are removed even inside quotes, so no quoted text in the script may need them.
+    """
     return re.sub(r"(?m)^\t+", "", script)
 
 
@@ -241,7 +255,7 @@ def _load_prelude() -> tuple[str, dict[str, str]]:
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
 def _find_called_functions(text: str) -> frozenset[str]:
-    """Return the names of the prelude functions that occur as words in this shell code, and so may be called by it."""
+    """Return the names of the prelude functions that this shell code may call, because their names occur in it."""
     _, functions = _load_prelude()
     return frozenset(functions.keys() & _WORD.findall(text))
 
@@ -265,9 +279,11 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
     Consecutive files and directories are handled as one batch.
     """
     yield _compile_query_lists(resources)
+    # Store shell functions that several commands share in variables, so that their text is sent only once.
     variables = _find_repeated_functions(resources)
     yield from (f"{name}={_q(text)}\n" for text, name in variables.items())
 
+    # Alternate between series of files and directories, which are batched, and series of other resources.
     for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
         if batched:
             batch = [(index, item) for index, item in group if isinstance(item, File | Directory)]
@@ -285,10 +301,10 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
 
 
 def _find_repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
-    """Find the function definitions that occur in several `Command` scripts, and map each to a variable name.
+    """Return a variable name for each series of function definitions that is repeated in the `Command` scripts.
 
-    The program then carries each definition only once, as text in that variable. Each command evaluates the text in its
-    own subshell, so the names of different commands' functions cannot clash.
+    The keys of the result are the texts of those series. The program carries each text only once, in the shell variable
+    of that name. Each command evaluates the text in its own subshell, so functions of different commands cannot clash.
     """
     scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
     # The pieces at odd indices are the definitions.
@@ -303,10 +319,10 @@ def _split_at_functions(script: str) -> Sequence[str]:
 
 
 def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:
-    """Return the call for a `Command`.
+    """Return the step for a `Command`, which is a resource with its own scripts to check and to apply it.
 
-    `variables` maps the text of repeated function definitions to the shell variable that holds that text. In the call,
-    the variable replaces the definitions.
+    `variable_by_definitions` is the result of `_find_repeated_functions`. Where a script contains one of those series
+    of function definitions, the step refers to the shell variable instead.
     """
 
     def quote_script(script: str) -> str:
@@ -330,10 +346,13 @@ def _compile_query_lists(resources: Sequence[Resource]) -> str:
 
 
 def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
-    """Return extra arguments that make the `packages` call of `first` install later packages in the same transaction.
+    """Return extra arguments for the step of `first`, so that it also installs the packages of later resources.
 
-    This saves time, but is only done with apt. With dnf, installing Python may upgrade OpenSSL and break sshd. That
-    must not happen before the earlier resources have succeeded.
+    A later resource is included if it permits this (`may_go_early`), and has the same package source as `first`. One
+    large transaction is faster than several small ones.
+
+    This is done only with apt. With dnf, installing a package is riskier: Python, for example, may pull in a newer
+    OpenSSL that breaks sshd. So with dnf, packages are installed only after all earlier resources have succeeded.
     """
     if first.manager != "apt":
         return ""
@@ -351,13 +370,14 @@ def _compile_early_packages(first: Packages, later: Sequence[Resource]) -> str:
 def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
     """Yield the shell code that undoes the resources, from last to first.
 
-    The exception is a service that belongs to other software, such as a Docker that mesosctl only configures. Such
-    services come at the end, so that they restart after all of their configuration has been undone.
+    Services that belong to other software, such as a Docker that mesosctl only configures, are moved to the end. They
+    then restart after all of their configuration has been undone. Such services have `only_if_installed` set.
     """
     indexed = list(enumerate(resources))
     foreign_services = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
     own = [item for item in reversed(indexed) if item not in foreign_services]
     for index, resource in [*own, *foreign_services]:
+        # A revert restarts more services than `notify` lists: it includes the services whose restart was postponed.
         undone = replace(resource, notify=resource.list_notified(revert=True))
         yield _hide_old_content(undone, f"{_compile_revert(undone, index)}\n")
 
@@ -376,10 +396,10 @@ def _compile_batch(batch: list[tuple[int, File | Directory]], *, write: bool) ->
 
 
 def _hide_old_content(item: Resource, step: str) -> str:
-    """Return the call `step`. If the resource's old content must not be printed, set `hush` around the call.
+    """Return the shell code `step`, changed if necessary so that it does not print the resource's old content.
 
-    A file or block normally prints its old content, for a diff. That must not happen if the content is secret. It is
-    also pointless for a `FileReverted`, which gets no diff.
+    The step of a file or block normally prints the old content, for a diff. The shell variable `hush` turns that off.
+    It is set for secret content, and for a `FileReverted`, which never gets a diff.
     """
     is_hidden = isinstance(item, FileReverted) or (isinstance(item, File | Block) and item.secret)
     return f"hush=1\n{step}hush=\n" if is_hidden else step
@@ -422,12 +442,13 @@ def _compile_file(item: File, index: int, write: bool) -> str:
     if needs_chmod:
         steps.append(f'chmod {mode} "$t"')
     steps.append(f'printf %s {_q(item.content)} >"$t"')
-    # `put_file` succeeds if the file has to be written, and `written` is told whether that worked.
+    # `put_file` compares the file, and returns true if the file needs writing. The write commands then run, and
+    # `written` gets their exit status, so that it can report a failure.
     return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
 
 
 def _format_mode(item: File | Directory) -> str:
-    """The mode as `stat -c %a` prints it."""
+    """Return the mode as `stat -c %a` prints it: without leading zeros."""
     return item.mode.lstrip("0") or "0"
 
 
@@ -462,6 +483,9 @@ def format_entries(entries: Sequence[str]) -> str:
     contents.
     """
     for entry in entries:
+        # An entry is a relative path with optional wildcards. Its first name cannot begin with a wildcard. It may end
+        # in `/` (a directory with its contents), `/+NAME` (only if the directory contains NAME) or `/-` (only if the
+        # directory is empty).
         if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+|-)?)?", entry):
             raise ValueError(f"unsafe pattern {entry!r}")
     return " ".join(entries)
@@ -478,7 +502,10 @@ def _escape_regex(key: str) -> str:
 
 
 def format_block(item: Block) -> str:
-    """Return the block's lines between its two marker lines, without a final newline. An empty block gives ""."""
+    """Return the text of a `Block`: lines that mesosctl manages within a file, enclosed by two marker lines.
+
+    The text includes the markers, and has no final newline. An empty block gives "".
+    """
     begin, end = _format_markers(item)
     content = item.content.rstrip("\n")
     return f"{begin}\n{content}\n{end}" if content else ""
@@ -516,7 +543,7 @@ def _compile_revert(resource: Resource, index: int) -> str:
     raise TypeError(f"no program for {type(resource).__name__}")
 
 
-# Undoing a file or a link is the same call as applying a `FileReverted`.
+# A `FileReverted` asks for the original file to be restored. Undoing a file or a link is therefore the same step.
 @_compile_revert.register(File)
 @_compile_revert.register(Link)
 @_compile_revert.register(FileReverted)
@@ -568,7 +595,7 @@ def _(item: Account, index: int) -> str:
 
 @_compile_revert.register
 def _(item: Account, index: int) -> str:
-    # Accounts are never removed. `say` only prints the result line.
+    # Accounts are never removed. The prelude's `say` prints a result line, here with the status `ok`.
     return f"say {index} ok kept"
 
 
@@ -640,14 +667,14 @@ def _(item: Service, index: int) -> str:
 
 @_compile_revert.register
 def _(item: Service, index: int) -> str:
-    # A service of other software (`only_if_installed`) is not removed. It only restarts with the restored
-    # configuration.
+    # A service with `only_if_installed` belongs to other software, and is not removed. It only restarts with the
+    # restored configuration.
     return _compile_apply(item, index) if item.only_if_installed else _compile_service_revert(item, index)
 
 
 @_compile_revert.register(ServiceRemoved)
 def _compile_service_revert(item: Service | ServiceRemoved, index: int) -> str:
-    # The last argument, "1", enables again any systemd units that this service had replaced.
+    # The last argument, "1", means: enable again any systemd units that this service had replaced.
     return f"unservice {index} {_quote_words(item.name, item.manager, '1')}"
 
 

@@ -55,9 +55,7 @@ SECRET_DIFF_TEXT = "content differs; it is secret and not shown"
 """The text that is shown instead of the diff of a secret file."""
 
 StartCallback = Callable[[int, str], None]
-"""Called when slow work on a resource begins. It gets the resource's index, and a detail for people, which may be
-"".
-"""
+"""Called when slow work on a resource begins, with the resource's index and a detail for people (possibly "")."""
 ResultCallback = Callable[[int, Result], None]
 """A callback that gets the index and the result of a resource."""
 LockWaitCallback = Callable[[str], None]
@@ -72,7 +70,10 @@ class ResultReader:
     """Collects the results of one program. Pass each line of the program's output to `read_line` as it arrives.
 
     `resources`, `nonce`, `revert` and `diff` must have the values that the program was compiled with. `mask` hides
-    secrets in all text from the host. The callbacks `started`, `finished` and `awaited` report the progress.
+    secrets in all text from the host.
+
+    Three callbacks report the progress. `started` is called when slow work on a resource begins, and `finished` when a
+    resource has its result. `awaited` is called when the program begins to wait for the host's lock.
     """
 
     def __init__(
@@ -104,13 +105,13 @@ class ResultReader:
         self.results: dict[int, Result] = {}
         """The results so far, by the index of their resource."""
         self.failed: Result | None = None
-        """The result of the resource that has failed, if one has."""
+        """The result of the resource that has failed, or None."""
         self.indexed_notes: list[tuple[int, str]] = []
         """Remarks for the operator, each with the index of its resource."""
         self.unfinished: set[int] = set()
         """The indices of resources that need no change, although a real run would have work, such as cleaning up."""
         self.members: dict[int, str] = {}
-        """By index, the state (such as `leader`) of each service that is a member of a quorum."""
+        """The state, such as `leader`, of each service that is a member of a quorum, by the index of its resource."""
 
         self.complete = False
         """Whether the program has run to its end."""
@@ -148,7 +149,7 @@ class ResultReader:
                 self._read_resource_line(int(subject), kind, text)
 
     def list_skipped(self) -> list[Result]:
-        """Return a result for each resource that the program has not reached."""
+        """Return a result with the status SKIPPED for each resource that the program has not reached."""
         return [
             Result(resource=resource.id, status=Status.SKIPPED)
             for index, resource in enumerate(self.resources)
@@ -175,7 +176,8 @@ class ResultReader:
                 self._add_result(index, Status(kind), text.strip())
 
     def _add_result(self, index: int, status: Status, message: str) -> None:
-        """Combine a resource's status with what earlier lines have said about it."""
+        """Record a resource's result, made from its status line and from the earlier lines about the resource."""
+        # A failed command's output follows the message: on the same line if it is one line, and otherwise below.
         if output := "\n".join(self._output.pop(index, [])):
             message = f"{message}:\n{output}" if "\n" in output else f"{message}: {output}"
         message = self._mask(message)
@@ -210,12 +212,13 @@ class ResultReader:
             return ""
 
         if Action.PERMISSIONS in actions:
-            return ""  # the content stays
+            # Only the mode or the owner differs, so there is no diff.
+            return ""
         if resource.secret:
             return SECRET_DIFF_TEXT
 
-        # Undoing a resource may restore an original file, whose content only the host knows. So a diff can be made only
-        # if the content is simply removed, and the host has sent that content.
+        # Undoing a resource may restore an original file, whose content only the host knows. So a revert gets a diff
+        # only if it simply removes the content, and the host has sent that content.
         removes_known_content = Action.REMOVE in actions and index in self._old_content
         if self._revert and not removes_known_content:
             return ""
@@ -226,7 +229,8 @@ class ResultReader:
         return _make_unified_diff(resource.path, before, "" if self._revert else declared)
 
 
-@functools.lru_cache(maxsize=256)  # a file that lists all hosts changes in the same way on each
+# Cached, because a file that lists all hosts changes in the same way on every host.
+@functools.lru_cache(maxsize=256)
 def _make_unified_diff(path: str, before: str, after: str) -> str:
     """Return the diff between two versions of a file, or an explanation if a diff would not show the difference."""
     # Hide private keys before making the diff. A diff may show only the middle of a key, and those lines alone could

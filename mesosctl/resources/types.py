@@ -14,7 +14,10 @@ from typing import BinaryIO
 from mesosctl.support.frozen import frozen
 
 ANY_SERVICE = "*"
-"""A value for `Resource.reread_by` that means all services. It is for files that the C library rereads by itself."""
+"""A value for `Resource.reread_by` that means all services.
+
+It is meant for files such as /etc/hosts, which the C library rereads in every process.
+"""
 
 
 @frozen(kw_only=True)
@@ -22,7 +25,7 @@ class Resource:
     """Base of all resources."""
 
     notify: tuple[str, ...] = ()
-    """The services that are restarted when this resource changes, because they only read it at their start.
+    """The names of the services to restart when this resource changes. These services read it only when they start.
 
     The resource for a package repository lists the special name `apt-lists` here. That makes the next installation
     refresh apt's package lists.
@@ -34,10 +37,9 @@ class Resource:
     the services.
     """
     postponed: tuple[str, ...] = ()
-    """The services that are not restarted when this resource changes, because the change can wait for their next
-    restart.
+    """The services that need a restart to see a change of this resource, but can wait for their next restart.
 
-    Reverting the resource does restart them.
+    Applying the resource does not restart these services. Reverting the resource does restart them.
     """
 
     def list_notified(self, *, revert: bool) -> tuple[str, ...]:
@@ -56,8 +58,8 @@ class Directory(Resource):
 
     A revert removes the directory only if mesosctl created it and it is empty.
 
-    A directory for a service's data or logs also sets `service`, `key` and `entries`. Such a directory may already
-    exist, and contain files that the service did not write. In that case its mode and owner are not changed.
+    A directory for a service's data or logs also sets `service`, `key` and `entries`. If such a directory already
+    exists and contains files that the service did not write, the directory's mode and owner are not changed.
     """
 
     path: str
@@ -65,14 +67,14 @@ class Directory(Resource):
     owner: str = "root"
     group: str = "root"
     service: str = ""
-    """The service that writes there."""
+    """The service that writes into the directory."""
     key: str = ""
-    """The key of the inventory that sets the path."""
+    """The key that sets the path in the inventory, which is the YAML file that declares the cluster."""
     entries: tuple[str, ...] = ()
-    """Shell patterns for what the service writes there.
+    """Shell patterns for the files and subdirectories that the service writes.
 
-    `name` is a file, and `name/` a directory with all its contents. `name/+marker` matches such a directory only if it
-    contains `marker`, and `name/-` only if it is empty.
+    `name` is a file, and `name/` is a directory with all its contents. `name/+marker` matches the directory only if it
+    contains `marker`. `name/-` matches the directory only if it is empty.
     """
 
     @property
@@ -113,13 +115,13 @@ class FileReverted(Resource):
 
 @frozen(kw_only=True)
 class Block(Resource):
-    """Lines of our own, between marker lines, at the end of a file that other programs or people edit too.
+    """Lines that mesosctl manages at the end of a file that other programs or people edit too.
 
-    An empty `content` removes the block. The marker lines begin with `comment`, and `name` tells several blocks of one
-    file apart.
+    The lines stand between two marker lines. The marker lines begin with `comment`, and contain `name` to distinguish
+    several blocks in one file. An empty `content` removes the block.
 
-    `mode`, `owner` and `group` apply only if the file has to be created. The exception is a private `mode`, such as
-    0600. In that case an existing file also loses its permissions for group and others, for as long as it contains the
+    `mode`, `owner` and `group` normally apply only if the file has to be created. But if `mode` is private, such as
+    0600, an existing file is made private too. It loses its permissions for group and others while it contains the
     block.
     """
 
@@ -190,19 +192,15 @@ class Packages(Resource):
     manager: str
     """`apt`, `dnf` or `yum`."""
     proxy: tuple[tuple[str, str], ...] = ()
-    """The HTTP proxy's environment variables. They are passed explicitly, since the package manager ignores
-    profile.d.
-    """
+    """The environment variables for the HTTP proxy. The package manager would not read them from profile.d."""
     may_remove: tuple[str, ...] = ()
     """The packages that may be removed to make way for `names`. The installation fails if it would remove any other."""
     local_source: str = ""
-    """A folder on the host that holds a package repository. It is used instead of the host's configured
-    repositories.
-    """
+    """A folder on the host with a package repository, to be used instead of the host's configured repositories."""
     may_go_early: bool = False
-    """Whether these packages may be installed ahead of their turn, in one transaction with earlier packages.
+    """Whether these packages may be installed early, in one transaction with the packages of an earlier resource.
 
-    Set this only if they depend on none of the resources before them.
+    Set this only if the packages depend on none of the resources before them in the list.
     """
 
     @property
@@ -278,27 +276,27 @@ class Service(Resource):
     ready_timeout: int = 60
     """How many seconds the service may take to become ready."""
     only_if_installed: bool = False
-    """Whether the service belongs to other software, and only reads files that mesosctl changes.
+    """Whether the service belongs to other software, such as Docker, and mesosctl only changes its configuration.
 
-    This file calls that a "foreign" service. It is restarted if it runs, but never started, enabled, stopped or
-    disabled.
+    This file calls such a service "foreign". A foreign service is restarted if it is running. It is never started,
+    enabled, stopped or disabled.
     """
     ends_tasks: bool = False
     """Whether a restart kills Mesos tasks. If so, it happens on one host at a time, and the apps recover in between."""
     start: bool = True
     """If False, a stopped service is enabled but not started. A running service is still restarted after a change.
 
-    Such a running service may not have been ready before the restart. Then it only has to stay up afterwards, and need
-    not become ready. But if the command `needs` is set and prints nothing, the service must become ready.
+    If the running service was not ready before that restart, it need not become ready afterwards either. It only has to
+    stay up. However, it must become ready if the command `needs` is set and reports that nothing is missing.
     """
     restart: bool = True
     """If False, the unit files are reloaded, but a running process is left alone."""
     needs: str = ""
     """A sh command that checks the other services on which this service depends.
 
-    While their absence keeps this service from becoming ready, the command prints a failure's id and a message, as
-    `CAUSE MESSAGE`. The wait for `ready` is then given up early. If the other services are only still starting, the
-    command exits with 75, and the wait continues until `ready_timeout`.
+    If a missing dependency keeps this service from becoming ready, the command prints a line with a failure's id and a
+    message. mesosctl then stops waiting for `ready` early. If the dependencies are merely still starting, the command
+    exits with 75, and mesosctl waits until `ready_timeout`.
     """
     log: str = ""
     """Path of the service's log file. Its last lines are shown if the service does not become ready."""
@@ -309,10 +307,10 @@ class Service(Resource):
     running service. When a restart is due, that server is stopped and this service is started.
     """
     member: str = ""
-    """For a service with a quorum, such as ZooKeeper: a sh command that prints this member's state.
+    """For a service with a quorum, such as ZooKeeper: a sh command that prints this server's state in the quorum.
 
-    It prints `leader`, `follower` and so on, or nothing while the member takes no part. Members are restarted one at a
-    time, the leader last.
+    The command prints `leader`, `follower` and so on, or nothing while the server is not in the quorum. The servers of
+    a quorum are restarted one at a time, the leader last.
     """
 
     @property
@@ -369,7 +367,7 @@ class SentFile:
 
 @frozen(kw_only=True)
 class Delivery(Command):
-    """A command that needs files from the machine that runs mesosctl. Any that the host lacks are uploaded first."""
+    """A command that needs files from the machine that runs mesosctl. Missing files are uploaded to the host first."""
 
     files: tuple[SentFile, ...]
 
@@ -378,9 +376,9 @@ class Delivery(Command):
 class AroundRestart(Command):
     """A command that prepares the restart of a foreign service, such as Docker, or cleans up after the restart.
 
-    The hosts restart such a service one after another. `mesosctl.engine.stage` applies this command on a host when it
-    is that host's turn. The command is also applied during a revert, because undoing a setting restarts the service
-    too.
+    Such a service is restarted on one host at a time. `mesosctl.engine.stage` applies the command on each host together
+    with that host's restart. The command is also applied during a revert, because undoing a setting restarts the
+    service too.
     """
 
 
@@ -393,5 +391,5 @@ class Obstacle(AroundRestart):
 
 
 def concerns_foreign_service(resource: Resource) -> bool:
-    """Whether the resource is a service that belongs to other software, or accompanies the restart of one."""
+    """Return whether the resource is a foreign service, or a command that accompanies a foreign service's restart."""
     return isinstance(resource, AroundRestart) or (isinstance(resource, Service) and resource.only_if_installed)

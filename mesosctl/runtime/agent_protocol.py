@@ -72,14 +72,14 @@ class RunningExecutor(msgspec.Struct, frozen=True, omit_defaults=True):
 class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
     """Resources that an agent asks the master not to offer for now.
 
-    Masters of older mesosctl releases ignore this request. They offer the resources anyway, and tasks that use them
-    fail.
+    Masters of older mesosctl releases ignore this request. They offer the resources anyway, and a task that gets these
+    resources fails.
     """
 
     disks: frozenset[str] = field(name="disks", default=frozenset())
-    """The roots of MOUNT disks that still hold data which is waiting to be deleted."""
+    """The root directories of MOUNT disks whose old data has not been deleted yet."""
     ports: frozenset[int] = field(name="ports", default=frozenset())
-    """Ports that no task has been given, but on which some program listens anyway."""
+    """Ports on which some program listens, although they were not assigned to any task."""
     everything: bool = field(name="everything", default=False)
     """The host is shutting down, so none of its resources should be offered."""
     containers: bool = field(name="containers", default=False)
@@ -123,7 +123,7 @@ class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):
     framework_id: FrameworkID = field(name="framework_id")
     status: TaskStatus = field(name="status")
     latest: TaskStatus | None = field(name="latest", default=None)
-    """The newest status of the task, if `status` is an older one."""
+    """The newest status of the task, if the agent already has a newer status than `status`."""
 
 
 class ExecutorExited(Message, frozen=True, tag="ExecutorExited"):
@@ -149,17 +149,17 @@ class History(Message, frozen=True, tag="History"):
     tasks: tuple[RunningTask, ...] = field(name="tasks", default=())
     """Tasks whose terminal status has been acknowledged."""
     over: tuple[FrameworkInfo, ...] = field(name="over", default=())
-    """The frameworks that are over: a master has told the agent to shut them down."""
+    """The frameworks that have ended, which means that a master has told the agent to shut them down."""
 
 
 class Pong(Message, frozen=True, tag="Pong"):
-    """The answer to a Ping. Also sent unasked, when `withheld` may have changed."""
+    """The answer to a Ping. The agent also sends a Pong without a Ping when `withheld` may have changed."""
 
     withheld: Withheld = field(name="withheld", default=Withheld())
 
 
 class Unregister(Message, frozen=True, tag="Unregister"):
-    """The agent stops for good (SIGUSR1). Its tasks are gone."""
+    """The agent is shutting down permanently, because it got SIGUSR1. Its tasks are gone."""
 
 
 class Registered(Message, frozen=True, tag="Registered"):
@@ -170,14 +170,14 @@ class Registered(Message, frozen=True, tag="Registered"):
     ping_seconds: float = field(name="ping_seconds")
     """The seconds between two pings. An agent reconnects if it gets no ping for five such intervals."""
     cluster_size: int | None = field(name="cluster_size", default=None)
-    """The number of agents, all of which would register at once after a change of the leading master.
+    """The number of agents in the cluster. This many agents would register at once if the leading master changed.
 
     Masters before mesosctl 0.4 do not send this field.
     """
 
 
 class Refused(Message, frozen=True, tag="Refused"):
-    """The agent must stop: its id is not valid any more (it was removed or marked gone)."""
+    """The agent must stop, because its id is no longer valid. The agent was removed or marked as gone."""
 
     reason: str = field(name="reason")
 
@@ -260,7 +260,7 @@ ToAgent = (
 
 
 class Versions(msgspec.Struct, frozen=True):
-    """The only field of `Register` that a master must be able to read, whatever the agent's version of the protocol."""
+    """The part of `Register` that every master must be able to read, whichever protocol version the agent uses."""
 
     oldest_protocol: int = field(name="oldest_protocol", default=1)
 

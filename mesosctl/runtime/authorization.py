@@ -1,12 +1,14 @@
 """Decides what a caller of the HTTP API may do on a master or an agent.
 
-Two things restrict a caller, and `Permit` combines them. The first is the kind of the caller's login (its account),
-such as `admin`, `deploy` or `read`; see `rights.py`. The second is the access control lists (ACLs) in the flag `acls`,
-which this module parses. ACLs work as in Apache Mesos' local authorizer (docs/authorization.md in Mesos).
+Two things restrict a caller, and `Permit` combines them. The first is the kind of account with which the caller has
+logged in: for example `admin`, `deploy` or `read` (see `rights.py`). The code calls an account a "login". The second is
+the access control lists (ACLs) in the flag `acls`, which this module parses. ACLs work as in Apache Mesos' local
+authorizer (docs/authorization.md in Mesos).
 
 The flag has a list of rules for each action. A rule has two sides: the principals (the callers), and the objects of the
-action, such as `roles` or `users`. Each side is a list of values, or has the type ANY or NONE. Both types match every
-value. In a list, the role `a/%` stands for all roles below `a`.
+action, such as `roles` or `users`. Each side is either a list of values, or one of the special types ANY and NONE. In a
+list, the role `a/%` stands for all roles below `a`. ANY and NONE both match every value, and differ only in the
+outcome.
 
 The first rule that matches both the principal and the object decides. That rule forbids the action if one of its sides
 is NONE, and allows the action otherwise. If no rule matches, the setting `permissive` decides.
@@ -157,18 +159,16 @@ class Permit(msgspec.Struct, frozen=True):
         return principal, self.is_limited
 
     def may_deploy(self, app_id: str | None) -> bool:
-        """Check whether the caller has a login of the kind `deploy`, and may change this Marathon app or pod with
-        it.
-        """
+        """Check whether the caller's login has the kind `deploy`, and may change this Marathon app or pod."""
         return self.login is not None and self.login.kind == "deploy" and bool(app_id and self.login.covers(app_id))
 
     def require_call(self, call: str) -> None:
-        """Raise Refusal (403) unless the caller's kind of login may make this type of call to the operator API."""
+        """Raise Refusal (403) unless the caller's kind of login may make this call of the operator API."""
         if self.login and not may_call(self.login, call):
             raise self.make_refusal(f"call {call}")
 
     def make_refusal(self, attempt: str) -> Refusal:
-        """Return the 403 error which says that this login may not do `attempt`, for example "call GET_STATE"."""
+        """Return a 403 error saying that this login is not allowed to do `attempt`, for example "call GET_STATE"."""
         assert self.login
         return Refusal(403, f"403 Forbidden. Login '{self.login.name}' ({self.login.kind}) may not {attempt}.")
 

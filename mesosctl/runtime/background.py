@@ -43,16 +43,17 @@ def start_essential(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
 
 
 def start_one_off(work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-    """Run `work` in the background, and only log an exception. Use this only if nothing depends on the work's
-    success.
+    """Run `work` in the background. If it fails, the exception is only logged.
+
+    Use this function only if nothing depends on the success of the work.
     """
     return _start(work, _name_of(work), _log_failure)
 
 
 async def run_until_one_ends(parts: Iterable[Coroutine[Any, Any, object]]) -> None:
-    """Run all parts until the first one ends, and then cancel the others.
+    """Run all parts until one of them ends, and then cancel the others.
 
-    If the part that ended has failed, raise its exception.
+    If that part has failed, raise its exception.
     """
     tasks = [asyncio.create_task(part) for part in parts]
     try:

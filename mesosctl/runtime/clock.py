@@ -68,7 +68,7 @@ class LoopClock:
         """Queue `callback` to run in a later iteration of the event loop.
 
         Each iteration runs only one queued callback, however many are waiting. This keeps HTTP requests fast. Serving a
-        request takes several iterations, and each of them would be slow if it ran all queued callbacks.
+        request takes several iterations, so the request would be slow if every iteration ran all queued callbacks.
         """
         self._turns.append(callback)
         if len(self._turns) == 1:
@@ -87,7 +87,7 @@ class LoopClock:
 def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -> None:
     """Call `act` with each item. If that takes long, return early and continue in later turns of the event loop.
 
-    With a test's clock that stands still, all items are handled before this function returns.
+    In tests, the clock does not advance by itself, so all items are handled before this function returns.
     """
     turn_end = clock.monotonic() + TURN_SECONDS
     remaining = iter(items)

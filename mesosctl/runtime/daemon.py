@@ -33,11 +33,14 @@ _LOG_LEVELS = {
     **dict.fromkeys(("WARNING", "warn"), logging.WARNING),
     **dict.fromkeys(("ERROR", "error", "fatal", "off"), logging.ERROR),
 }
-"""The log level for each value of the flag `logging_level`, as Mesos and Marathon spell it. Any other means INFO."""
+"""The log level for each value of the flag `logging_level`, in the spellings of Mesos and Marathon.
+
+Any other value means INFO.
+"""
 
 
 class Failure(msgspec.Struct, frozen=True):
-    """The message and exit status for exceptions that end a program."""
+    """Says which message and exit status to use when certain exceptions end a program."""
 
     kinds: tuple[type[Exception], ...]
     """The classes of the exceptions that this failure applies to."""
@@ -138,14 +141,16 @@ class ServerLog(RotatingFileHandler):
         super().__init__(path, maxBytes=size, backupCount=_OLDER_LOGS)
 
     def _open(self) -> TextIOWrapper:
-        """Open the log, and remove all permissions that other users have on it.
+        """Open the log, and remove all permissions that other users have on the file.
 
-        The log holds audit lines, which record what each user of the API did. So tasks and other accounts must not read
-        it.
+        The log holds audit lines, which record what each user of the API did. So tasks and other accounts must not be
+        able to read the log.
         """
         stream, path = super()._open(), Path(self.baseFilename)
-        if path.is_file():  # not a link to /dev/stdout
-            with suppress(PermissionError):  # another account owns it
+        # The path may also be a link to /dev/stdout, whose permissions must not be changed.
+        if path.is_file():
+            # chmod fails if another account owns the file.
+            with suppress(PermissionError):
                 path.chmod(path.stat().st_mode & 0o770)
         return stream
 
@@ -173,7 +178,7 @@ class PrintableFormatter(logging.Formatter):
         if record.name != "access":
             text = without_url_credentials(text)
 
-        # A traceback keeps its lines, indented.
+        # A traceback stays on several lines, which are indented. In any other message, line breaks are escaped.
         lines = text.split("\n") if record.exc_info else [text]
         return "\n  ".join(_CONTROL_CHARACTERS.sub(_escape_character, line) for line in lines)
 
