@@ -167,9 +167,9 @@ def compile_program(
     # prelude treats everything else in that directory as somebody else's files. But the directory of one service may
     # lie inside the directory of another. So the shell variable `managed` lists all these directories, and the prelude
     # does not count them as somebody else's.
-    service_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
-    if service_directories and not mode.revert:
-        body.append(f"managed={_q(' '.join(service_directories))}\n")
+    data_directories = [item.path for item in resources if isinstance(item, Directory) and item.entries]
+    if data_directories and not mode.revert:
+        body.append(f"managed={_q(' '.join(data_directories))}\n")
     if mode.only_restarts:
         body.append("only_restarts=1\n")
     if mode.before_writing:
@@ -178,8 +178,8 @@ def compile_program(
     if mode.revert:
         body += _compile_revert_steps(resources)
     else:
-        to_compile = resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources]
-        body += _compile_steps(to_compile, write=mode.write)
+        resources_to_compile = resources if mode.write else [_strip_for_dry_run(item, mode) for item in resources]
+        body += _compile_steps(resources_to_compile, write=mode.write)
     return assemble_program(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
 
@@ -205,8 +205,11 @@ def _strip_for_dry_run(item: Resource, mode: Mode) -> Resource:
 
 def _compile_log_variables(resources: Sequence[Resource], lock: Lock) -> str:
     """Return the shell variables for the host's log of changes: who makes this run, and the name of each resource."""
-    by = "\t".join((lock.run, lock.owner, lock.action))
-    return " ".join([f"by={_q(by)}", *(f"id_{index}={_q(item.id)}" for index, item in enumerate(resources))]) + "\n"
+    run_description = "\t".join((lock.run, lock.owner, lock.action))
+    return (
+        " ".join([f"by={_q(run_description)}", *(f"id_{index}={_q(item.id)}" for index, item in enumerate(resources))])
+        + "\n"
+    )
 
 
 def assemble_program(
@@ -280,8 +283,8 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
     """
     yield _compile_query_lists(resources)
     # Store shell functions that several commands share in variables, so that their text is sent only once.
-    variables = _find_repeated_functions(resources)
-    yield from (f"{name}={_q(text)}\n" for text, name in variables.items())
+    variable_by_definitions = _find_repeated_functions(resources)
+    yield from (f"{name}={_q(text)}\n" for text, name in variable_by_definitions.items())
 
     # Alternate between series of files and directories, which are batched, and series of other resources.
     for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
@@ -292,7 +295,7 @@ def _compile_steps(resources: Sequence[Resource], *, write: bool) -> Iterator[st
 
         for index, resource in group:
             if isinstance(resource, Command):
-                yield _compile_command(resource, index, variables)
+                yield _compile_command(resource, index, variable_by_definitions)
                 continue
             early_packages = ""
             if isinstance(resource, Packages):
@@ -318,7 +321,7 @@ def _split_at_functions(script: str) -> Sequence[str]:
     return _FUNCTION_SERIES.split(script)
 
 
-def _compile_command(item: Command, index: int, variables: Mapping[str, str]) -> str:
+def _compile_command(item: Command, index: int, variable_by_definitions: Mapping[str, str]) -> str:
     """Return the step for a `Command`, which is a resource with its own scripts to check and to apply it.
 
     `variable_by_definitions` is the result of `_find_repeated_functions`. Where a script contains one of those series
@@ -327,7 +330,8 @@ def _compile_command(item: Command, index: int, variables: Mapping[str, str]) ->
 
     def quote_script(script: str) -> str:
         return "".join(
-            f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _split_at_functions(script)
+            f'"${variable_by_definitions[piece]}"' if piece in variable_by_definitions else _q(piece)
+            for piece in _split_at_functions(script)
         )
 
     # The last argument tells the prelude that the check needs no subshell.
@@ -375,8 +379,8 @@ def _compile_revert_steps(resources: Sequence[Resource]) -> Iterator[str]:
     """
     indexed = list(enumerate(resources))
     foreign_services = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
-    own = [item for item in reversed(indexed) if item not in foreign_services]
-    for index, resource in [*own, *foreign_services]:
+    other_resources = [item for item in reversed(indexed) if item not in foreign_services]
+    for index, resource in [*other_resources, *foreign_services]:
         # A revert restarts more services than `notify` lists: it includes the services whose restart was postponed.
         undone = replace(resource, notify=resource.list_notified(revert=True))
         yield _hide_old_content(undone, f"{_compile_revert(undone, index)}\n")
@@ -438,13 +442,13 @@ def _compile_file(item: File, index: int, write: bool) -> str:
     if not write:
         return f"put_file {index} {words}\n"
 
-    steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
+    write_commands = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
     if needs_chmod:
-        steps.append(f'chmod {mode} "$t"')
-    steps.append(f'printf %s {_q(item.content)} >"$t"')
+        write_commands.append(f'chmod {mode} "$t"')
+    write_commands.append(f'printf %s {_q(item.content)} >"$t"')
     # `put_file` compares the file, and returns true if the file needs writing. The write commands then run, and
     # `written` gets their exit status, so that it can report a failure.
-    return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
+    return f"if put_file {index} {words}; then\n{' && '.join(write_commands)}\nwritten $? {index}\nfi\n"
 
 
 def _format_mode(item: File | Directory) -> str:
