@@ -26,6 +26,7 @@ from mesosctl.shared.marathon_model.constraints import is_undecided
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
+"""The suggested fix when the old instances of an upgrade leave no room for the new ones. Other modules use it."""
 _SHOWN_HOSTS = 3
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
@@ -36,14 +37,15 @@ _EXCLUDING_REASONS = (
 )
 """The reasons that rule out an agent even if it has enough free resources.
 
-Each row also has the `cause` and the `message` of the resulting obstacle.
+Each row is a reason, and the `cause` and `message` of the resulting obstacle. `Reason.SCARCE` means that the agent has
+GPUs, and is kept for apps that need GPUs.
 """
 _ACL_ACTIONS = {
     Offer.Operation.Type.RESERVE: "reserve_resources",
     Offer.Operation.Type.CREATE: "create_volumes",
     Offer.Operation.Type.GROW_VOLUME: "resize_volumes",
 }
-"""The action that the master's access control lists must allow Marathon, for each kind of operation."""
+"""For each kind of operation, the permission that Marathon needs in the master's access control lists."""
 
 
 class DeclinedOffer(NamedTuple):
@@ -73,8 +75,9 @@ def find_obstacle(
 ) -> Obstacle:
     """Return the main reason why none of the declined offers fits the app.
 
-    The agents are narrowed down step by step. The steps check constraints, maintenance, roles, reserved GPUs, resources
-    and ports, in that order. The step that leaves no agent is the obstacle.
+    The agents are narrowed down step by step. The steps check constraints, Docker, maintenance, roles, GPUs, resources
+    and ports, in that order. The obstacle is the step that leaves no agent. Docker is the exception: it is reported as
+    soon as any agent lacks nothing else.
 
     `placed` holds the agents of the app's other instances. `roles` are the Mesos roles whose resources the app may use.
     """
@@ -123,7 +126,8 @@ def find_docker_obstacle(declined: Sequence[DeclinedOffer]) -> Obstacle | None:
 def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) -> str:
     """Return a message about missing resources, such as "needs 4 CPUs; the largest offer has 2".
 
-    `is_constrained` tells whether the app's constraints have ruled out other agents.
+    `is_constrained` is True if the app's constraints have ruled out some agents, whose offers were therefore not
+    compared.
     """
     offer_phrase = "offer that meets its constraints" if is_constrained else "offer"
     lacking = [shortage for shortage in shortages if shortage.largest_offer < shortage.needed]
@@ -159,7 +163,7 @@ def make_no_room_obstacle(host: str, shortages: Sequence[Shortage] = (), ports: 
 
 
 def make_refusal_obstacle(host: str, operation: Offer.Operation.Type) -> Obstacle:
-    """Return the obstacle for the case that the master keeps ignoring Marathon's request to change a reservation."""
+    """Return the obstacle for a reservation that the master does not change, although Marathon keeps asking."""
     fix = f"the masters' access control lists must allow {_ACL_ACTIONS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 

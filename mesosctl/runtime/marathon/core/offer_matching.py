@@ -1,11 +1,10 @@
-"""Decides whether an instance of an app or a pod fits into a Mesos offer, and which resources it takes.
+"""Decides whether an instance of an app or a pod fits into a Mesos offer, and which resources the instance takes.
 
-Marathon's launch queue and its job runner call `Matcher.match` for each offer. That method checks the app's placement
+Marathon calls `Matcher.match` for each offer when it has apps or jobs to launch. That method checks the app's placement
 constraints, the agent's state, and the offer's resources. Several instances can be launched on one offer, so only the
 resources that are still unused count. The result is a `Match`, or the reasons why the instance does not fit.
 
-A `RunSpec` is the definition of an app or of a pod. Constraints compare an agent's attributes as text, in Mesos'
-notation.
+A `RunSpec` is the definition of an app or of a pod.
 """
 
 from __future__ import annotations
@@ -53,7 +52,7 @@ class Reason(StrEnum):
     GPUS = "InsufficientGpus"
     PORTS = "InsufficientPorts"
     SCARCE = "DeclinedScarceResources"
-    """The agent has GPUs, and is kept for apps that need some."""
+    """The agent has GPUs, which are scarce, so the agent is kept for apps that need GPUs."""
     DOCKER = "DockerDown"
 
 
@@ -84,8 +83,8 @@ class Match(NamedTuple):
     `allocations` has one entry for each of the instance's demands, in the order of `list_demands`. `left` is what
     remains of the offer.
 
-    For a new instance, `volumes` has the disk space on which each persistent volume will be created, in the order of
-    the definition. For an instance that already has a reservation, it has the existing volumes.
+    For a new instance, `volumes` is the disk space on which each persistent volume will be created, in the order of the
+    app's definition. For an instance that already has a reservation, `volumes` is the existing volumes.
     """
 
     agent: TaskAgent
@@ -105,7 +104,7 @@ class Match(NamedTuple):
 
 
 class RemainingOffer(NamedTuple):
-    """An offer, and what is left of it after the instances that were placed on it."""
+    """An offer, and the resources that are left after some instances have been placed on the offer."""
 
     offer: Offer
     agent: TaskAgent
@@ -122,7 +121,7 @@ class RemainingOffer(NamedTuple):
 class Matcher:
     """Matches instances with offers.
 
-    `region` is the master's region. Apps run in another region only if a constraint asks for it.
+    `region` is the master's region. An app runs in another region only if it has a constraint on `@region`.
     """
 
     def __init__(self, options: Options, random: Random) -> None:
@@ -139,10 +138,11 @@ class Matcher:
         now: float,
         reservation: Reservation | None = None,
     ) -> Match | tuple[Reason, ...]:
-        """Return what an instance of the app would take from the offer, or all reasons why it does not fit.
+        """Return the resources that an instance of the app would take from the offer, or all reasons against the offer.
 
-        `remaining` is not changed. An instance with persistent volumes has a `reservation` after its first launch. Such
-        an instance must run on the resources that are reserved for it, so constraints are not checked.
+        `remaining` is not changed. `placed` tells where the app's other instances run. An instance with persistent
+        volumes has a `reservation` after its first launch. Such an instance must run on its reserved resources, so
+        constraints are not checked.
         """
         if reservation:
             return self._match_reserved(app, remaining, now, reservation)
@@ -174,7 +174,7 @@ class Matcher:
     def get_accepted_roles(self, app: RunSpec) -> Collection[str]:
         """Return the roles whose resources a new instance of the app may take."""
         if app.resident:
-            # An app with persistent volumes makes its own reservations, from unreserved resources.
+            # A "resident" app has persistent volumes. It makes its own reservations, from unreserved resources.
             return (UNRESERVED,)
         return app.acceptedResourceRoles or self._roles
 
@@ -205,7 +205,8 @@ class Matcher:
 
         For every resource that is lacking, a reason is added to `reasons`.
         """
-        # Take the host ports of all demands together. The loop below then hands each demand its share.
+        # Take the host ports of all demands together. Otherwise a random port for one container could be the fixed port
+        # of a later container. The loop below then hands each demand its share.
         app_demands = list_demands(app)
         requested_ports = [port for demand in app_demands for port in demand.ports if port is not None]
         taken_ports = pool.take_ports(requested_ports, roles, self._random)
@@ -229,7 +230,7 @@ class Matcher:
                     reasons.add(reason)
                 taken += portions or ()
 
-            # This demand's share is the next port numbers, and the resources that hold them.
+            # Give this demand the next port numbers, and the resources that contain those ports.
             host_ports = tuple(None if port is None else next(port_numbers, None) for port in demand.ports)
             demand_ports = port_pool.take_ports([port for port in host_ports if port is not None], roles, self._random)
             if demand_ports:
@@ -239,10 +240,10 @@ class Matcher:
         return tuple(allocations)
 
     def seconds_until_maintenance_ends(self, offer: Offer, now: float) -> float:
-        """Return the seconds until the agent's maintenance window closes, or 0 if the agent may be used.
+        """Return the seconds until the agent's maintenance window closes, or 0 if the agent may be used now.
 
-        The agent may be used until `draining_seconds` before the window opens. It may always be used if Marathon's
-        option `maintenance` is off.
+        Marathon stops using the agent `draining_seconds` before the window opens. If Marathon's option `maintenance` is
+        off, maintenance windows are ignored.
         """
         if offer.unavailability is None or not self._options.maintenance:
             return 0.0
@@ -257,7 +258,7 @@ class Matcher:
         return any(constraint.fieldName == "@region" for constraint in app.constraints)
 
     def _wastes_gpus(self, app: RunSpec, pool: ResourcePool) -> bool:
-        """Return whether the app needs no GPU, while the agent's GPUs are to be kept for apps that do."""
+        """Return whether the app needs no GPU, although the agent has GPUs and is kept for apps that need GPUs."""
         behaviour = app.labels.get("GPU_SCHEDULING_BEHAVIOR", self._options.gpu_policy)
         return behaviour == "restricted" and not app.gpus and pool.has("gpus")
 
@@ -281,7 +282,7 @@ def _are_volumes_as_defined(spec: RunSpec, reservation: Reservation, volumes: Se
 
 
 def list_demands(spec: RunSpec) -> tuple[Demand, ...]:
-    """Return the demands of an instance: one for an app; for a pod, its executor's and one per container."""
+    """Return what an instance needs. An app has one demand. A pod has one for its executor, then one per container."""
     if not isinstance(spec, Pod):
         return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
     executor = spec.executorResources
@@ -310,7 +311,10 @@ def _sort_reasons(reasons: Collection[Reason]) -> tuple[Reason, ...]:
 
 
 def agent_of(offer: Offer) -> TaskAgent:
-    """Return Marathon's description of the agent that made an offer."""
+    """Return Marathon's description of the agent that made an offer.
+
+    While its Docker engine is down, an agent adds a special attribute to its offers. That attribute is left out.
+    """
     domain = offer.domain.fault_domain if offer.domain else None
     return TaskAgent(
         id=offer.agent_id.value,
@@ -325,7 +329,7 @@ def agent_of(offer: Offer) -> TaskAgent:
 def _get_agent_address(offer: Offer) -> str | None:
     """Return the IP address that the agent has registered, or None if other hosts cannot use that address.
 
-    For example, an agent registers a loopback address if its host name resolves to one.
+    For example, an agent registers 127.0.1.1 if its host name resolves to that loopback address.
     """
     ip = offer.url.address.ip if offer.url else None
     return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
@@ -352,9 +356,10 @@ def joins_occupied_group(constraints: Iterable[Constraint], agent: TaskAgent, pl
 
 
 def count_taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
-    """Return how many instances have each value of the constraint's field.
+    """Return how many of the app's instances run on agents with each value of the constraint's field.
 
-    The result is empty for an operator that does not depend on other instances.
+    For the field `rack`, the result might be `{"a": 2, "b": 1}`. The result is empty for an operator that does not
+    depend on other instances.
     """
     taken: Counter[str | None] = Counter()
     if constraint.operator in _OPERATORS_COMPARING_INSTANCES:
@@ -377,7 +382,7 @@ def get_field_value(agent: TaskAgent, field: str) -> str | None:
 
 
 def _format_attribute(attribute: Attribute) -> str:
-    """Return an attribute's value in Mesos' text notation, such as `[1-5]` or `{a,b}`."""
+    """Return an attribute's value as constraints compare it: as text in Mesos' notation, such as `[1-5]` or `{a,b}`."""
     if attribute.text is not None:
         return attribute.text.value
     if attribute.scalar is not None:

@@ -1,13 +1,14 @@
-"""Works with the resources in a Mesos offer: takes from them, reserves them, and releases reservations.
+"""Takes resources from a Mesos offer, reserves resources, and releases reservations.
 
-`ResourcePool` holds what is left of an offer while Marathon places instances on it. The master accepts a resource only
-with the role and other fields that it had in the offer. So the pool changes nothing but the amounts.
+`ResourcePool` holds what is left of an offer while Marathon places instances on the offer. In a launch, the master
+accepts a resource only if its role and other fields are the same as in the offer. So the pool changes nothing but the
+amounts.
 
 The second half of the module serves apps with persistent volumes. Each instance of such an app has a dynamic
 reservation: resources that Marathon has asked the master to set aside on one agent. A reservation carries two labels.
 `marathon_framework_id` is the id of the framework that made the reservation. `marathon_task_id` is the reservation's
-id. It is copied from the instance's first task, and does not change for later tasks. When the master offers a
-reservation that no instance needs any more, Marathon destroys its volumes and unreserves its resources. See
+id, which is copied from the instance's first task and stays the same for later tasks. When the master offers a
+reservation that no instance needs any more, Marathon destroys the volumes and unreserves the resources. See
 docs/persistent-volumes.md of the original Marathon.
 """
 
@@ -62,16 +63,16 @@ class _Part(NamedTuple):
 
 
 class ResourcePool:
-    """The unused resources of an offer. Each `take_` method removes what it returns from the pool.
+    """The unused resources of an offer. Each `take_` method removes the resources that it returns from the pool.
 
     Revocable resources and persistent volumes are never in a pool.
     """
 
     def __init__(self, resources: Iterable[Resource], *, reserved: bool = False) -> None:
-        """Build a pool from `resources`, leaving out any that are dynamically reserved.
+        """Build a pool from `resources`.
 
-        With `reserved`, it is the other way round: the pool gets only the dynamically reserved resources. The pool then
-        represents one reservation, without its volumes.
+        By default, the pool leaves out the dynamically reserved resources. With `reserved=True`, the pool gets only
+        those resources, and then represents one reservation without its volumes.
         """
         self._parts: list[_Part] = []
         for resource in resources:
@@ -80,7 +81,7 @@ class ResourcePool:
             if _is_dynamically_reserved(resource) is reserved and (amount := _get_amount(resource)):
                 self._parts.append(_Part(resource, amount, _get_qualified_name(resource), _get_reserved_role(resource)))
         self.reserved = reserved
-        # Statically reserved resources are used first.
+        # Sort the unreserved resources last, so that resources reserved for a role are used first.
         self._parts.sort(key=lambda part: part.role == UNRESERVED)
 
     def copy(self) -> ResourcePool:
@@ -133,12 +134,13 @@ class ResourcePool:
         return None
 
     def take_disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
-        """Take the disk space for a persistent volume from a single resource, and return it.
+        """Take the disk space for a persistent volume from a single disk, and return that space.
 
-        A volume of the type `mount` takes a whole disk, because Mesos cannot divide such a disk. If `root` is given,
-        only the disk at that directory of the agent is considered. If no disk is suitable, take nothing and return
-        None.
+        A volume of the type `mount` takes a whole disk, because Mesos cannot divide such a disk. `root` is a directory
+        on the agent. If it is given, only the disk at that directory is considered. If no disk is suitable, take
+        nothing and return None.
         """
+        # The pool counts in thousandths.
         min_size = volume.size * 1000
         for index in self._find_disk_parts(volume, roles, root):
             part = self._parts[index]
@@ -158,8 +160,9 @@ class ResourcePool:
         return max((size for size in sizes if isinstance(size, int)), default=0) / 1000
 
     def _find_disk_parts(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
-        """Yield the indexes of the disks that have the volume's type, meet its constraints, and are at `root` if
-        given.
+        """Yield the indexes of the disks that have the volume's type and meet the volume's constraints.
+
+        If `root` is not empty, the disk must also be at that directory of the agent.
         """
         for index in self._find_parts("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
             path = disk_root(self._parts[index].resource)
@@ -189,7 +192,8 @@ class ResourcePool:
         if len(requested) > sum(map(len, free.values())):
             return None
 
-        # Each part gives the fixed ports that it has, and then as many random ones as are still needed.
+        # From each part, take the fixed ports that the part contains, and then as many random ports as are still
+        # needed.
         missing_fixed = _as_ranges(fixed)
         chosen: list[int] = []
         parts, taken = list(self._parts), []
@@ -216,7 +220,11 @@ class ResourcePool:
 
 
 def _get_qualified_name(resource: Resource) -> str:
-    """Return the resource's name. For an additional disk of the agent, return `disk:path` or `disk:mount`."""
+    """Return the resource's name, such as `cpus` or `disk`.
+
+    An agent can have disks in addition to its default disk. Their name includes their type: `disk:path` or
+    `disk:mount`.
+    """
     source = resource.disk.source if resource.disk else None
     return f"{resource.name}:{source.type.value.lower()}" if source else resource.name
 
@@ -282,7 +290,7 @@ def find_reservation_violations(old: Group, new: Group, options: Options) -> Ite
     """Yield a validation error for each new or changed app with volumes, if this Marathon cannot run such apps.
 
     Marathon needs a role to reserve resources, and a principal to destroy volumes. `old` and `new` are the trees of all
-    definitions before and after the change.
+    definitions before and after the change. An app with persistent volumes is called `resident`.
     """
     if options.role != UNRESERVED and options.principal is not None:
         return
@@ -351,7 +359,10 @@ def volumes_by_id(resources: Iterable[Resource]) -> dict[str, Resource]:
 
 
 def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> list[Resource] | None:
-    """Return the reservation's volumes among these resources, in its order, or None if one is missing."""
+    """Return the reservation's volumes among these resources, or None if any volume is missing.
+
+    The result has the order of `reservation.volumes`.
+    """
     by_id = volumes_by_id(resources)
     if any(record.id not in by_id for record in reservation.volumes):
         return None
@@ -371,7 +382,7 @@ def make_reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resourc
 
 
 def make_release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:
-    """Yield the operations that destroy the volumes among these resources and unreserve all of them."""
+    """Yield the operations that destroy the volumes among these resources, and then unreserve all the resources."""
     everything = tuple(resources)
     if volumes := tuple(resource for resource in everything if _is_volume(resource)):
         yield _Operation(type=_Operation.Type.DESTROY, destroy=_Operation.Destroy(volumes))

@@ -19,8 +19,9 @@ class Placement:
     """The number of an app's instances on each agent, counted in two ways.
 
     `present` counts all instances. It is used for `UNIQUE`, `MAX_PER` and `CLUSTER`, which must hold at every moment.
-    `remaining` counts only those that will remain after the current upgrade. It is used for `GROUP_BY`, because the new
-    instances should spread out among themselves, rather than avoid the old ones.
+
+    `remaining` leaves out the instances that the current upgrade will replace. It is used for `GROUP_BY`, which spreads
+    instances evenly. The spread should be even once the upgrade is over, so the old instances must not affect it.
     """
 
     present: Counter[TaskAgent] = field(default_factory=Counter)
@@ -33,8 +34,9 @@ class Placement:
     def count(self, instance: Instance, configuration: str, change: int) -> None:
         """Add an instance to the counts (`change` is 1) or subtract it (-1).
 
-        `configuration` is the `config_version` of the app's desired definition. That version changes with everything
-        but the number of instances. An upgrade replaces the instances that have another version.
+        `configuration` identifies the definition that the app should run. It is the result of `config_version`, which
+        changes with every edit of the definition except scaling. An upgrade replaces the instances that have another
+        `config_version`.
         """
         counters = (self.present, self.remaining) if _remains(instance, configuration) else (self.present,)
         for counter in counters:
@@ -59,8 +61,8 @@ class Placement:
 def _remains(instance: Instance, configuration: str) -> bool:
     """Return whether the instance will still be on its agent after an upgrade to `configuration`.
 
-    An old instance of a resident app (an app with persistent volumes) counts as remaining, because its replacement runs
-    on the same agent.
+    An instance with the goal Decommissioned is being removed. An old instance of a resident app (an app with persistent
+    volumes) counts as remaining, because its replacement runs on the same agent.
     """
     if instance.goal is Goal.DECOMMISSIONED:
         return False
@@ -70,8 +72,9 @@ def _remains(instance: Instance, configuration: str) -> bool:
 def _list_occupied_agents(instance: Instance) -> list[TaskAgent]:
     """Return the agents on which the instance counts for constraints.
 
-    While an instance with volumes is being moved, it has a second reservation, `spare`, on another agent. It then
-    counts on both agents. An unreachable instance that was already replaced counts on no agent.
+    While an instance with volumes is being moved, it has a second reservation, `spare`, on another agent. The instance
+    then counts on both agents. An instance with the condition UnreachableInactive has been unreachable for so long that
+    it was replaced, and counts on no agent.
     """
     if instance.condition is Condition.UNREACHABLE_INACTIVE:
         return []

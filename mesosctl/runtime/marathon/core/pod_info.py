@@ -50,7 +50,10 @@ _EPHEMERAL_VOLUMES_FOLDER = "volumes"
 _replace = msgspec.structs.replace
 _Source = Volume.Source
 _HostPorts = Sequence[tuple[PodEndpoint, int | None]]
-"""Endpoints, each with its host port, or None if it has none."""
+"""Pairs of an endpoint and its host port, which is None if the endpoint is not published on the host.
+
+An endpoint is a named port in the definition of a container.
+"""
 
 
 def executor_id(instance: Instance) -> str:
@@ -62,7 +65,7 @@ def executor_id(instance: Instance) -> str:
 
 
 def make_executor_info(pod: Pod, instance: Instance, match: Match, framework_id: str) -> ExecutorInfo:
-    """Return the pod's executor, which holds its networks and its persistent volumes."""
+    """Return the pod's executor, which holds the pod's networks and persistent volumes."""
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
@@ -137,7 +140,10 @@ def _make_port_mappings(pod: Pod, match: Match, network: str | None) -> Iterator
 
 
 def _make_container_variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
-    """Return a container's environment: Marathon's own variables, overridden by the pod's and the container's."""
+    """Return a container's environment variables.
+
+    The pod's `environment` overrides Marathon's own variables, and the container's `environment` overrides both.
+    """
     resources = container.resources
     return {
         "MARATHON_APP_ID": pod.id,
@@ -154,7 +160,10 @@ def _make_container_variables(pod: Pod, container: PodContainer) -> dict[str, st
 
 
 def _make_endpoint_variables(endpoint: PodEndpoint, host_port: int | None) -> dict[str, str]:
-    """Return the variables that give an endpoint's ports. All containers of the pod get them."""
+    """Return the environment variables with an endpoint's port numbers, such as `EP_HOST_WEB` for the endpoint `web`.
+
+    Every container of the pod gets these variables.
+    """
     name = re.sub(r"[^A-Z0-9_]", "_", endpoint.name.upper())
     ports = {"EP_HOST": host_port, "EP_CONTAINER": endpoint.containerPort or host_port, "ENDPOINT": host_port}
     return {f"{prefix}_{name}": str(port) for prefix, port in ports.items() if port is not None}
@@ -208,20 +217,20 @@ def _make_container_info(pod: Pod, container: PodContainer, secrets: SecretValue
         volumes=tuple(volumes),
         mesos=ContainerInfo.MesosInfo(mesos_image) if mesos_image else None,
         # Mesos accepts resource limits only from tasks that have their own cgroups. All tasks of a group must have the
-        # same `share_cgroups`, so one container with limits turns it off for the whole pod.
+        # same `share_cgroups`. So if any container has limits, every container of the pod gets its own cgroups.
         linux_info=LinuxInfo(share_cgroups=False) if any(member.resourceLimits for member in pod.containers) else None,
     )
 
 
 def _make_check_labels(check: PodHealthCheck | None) -> dict[str, str]:
-    """Return the labels that configure a container's health check on its agent."""
+    """Return the task labels that configure a container's health check on its agent, such as the HTTP Host header."""
     if check is None:
         return {}
     return make_check_labels(check.http.host if check.http else None)
 
 
 def _make_health_check(check: PodHealthCheck, container_ports: _HostPorts) -> tasks.HealthCheck:
-    """Return a container's health check, which its agent runs inside the container's network."""
+    """Return a container's health check. The Mesos agent runs the check inside the container's network."""
     ports = {endpoint.name: endpoint.containerPort or host_port or 0 for endpoint, host_port in container_ports}
 
     kind = tasks.HealthCheck.Type.COMMAND

@@ -1,12 +1,12 @@
 """Finds out whether an app's tasks listen on their ports, independently of their health checks.
 
-Marathon uses this to report an app that runs but cannot be reached. A port with a VIP (a virtual IP address in front of
-the app's instances) is probed as soon as its task runs. Any other port is probed only while somebody asks about it,
-because many apps never use the port that they are given. Probing ends when the port accepts a connection. Watching the
-port after that is the job of a health check.
+Marathon uses this to report an app that runs but cannot be reached. A *probe* is one attempt to connect to a port. A
+port with a VIP (a virtual IP address in front of the app's instances) is probed as soon as its task runs. Many apps
+never use the port that they are given, so any other port is probed only while its state is being queried. Probing ends
+when the port accepts a connection. Watching the port after that is the job of a health check.
 
-Only a refused connection counts as closed, so a firewall between Marathon and the agents cannot make a deployment fail.
-Nothing is stored, and no task is killed because of a result.
+Only a refused connection counts as closed, and a timeout does not. So a firewall between Marathon and the agents cannot
+make a deployment fail. Nothing is stored, and no task is killed because of a result.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _MAX_PROBED_INSTANCES = 10
 _MAX_PROBED_PORTS = 20
 _TIMEOUT_SECONDS = 2.0
 _INTEREST_SECONDS = 10.0
-"""A port without a VIP is probed for this long after the last query about it."""
+"""A port without a VIP is probed for this long after its state was last queried."""
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
 _CLOSED_PORT_ADVICE = (
     "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check of "
@@ -41,18 +41,18 @@ _CLOSED_PORT_ADVICE = (
 
 @dataclass(slots=True)
 class _PortTest:
-    """The state of the probes of one port of one task. `asked_at` is the time of the last query about it."""
+    """What the probes have found out about one port of one task. `asked_at` is when this was last queried."""
 
     asked_at: float
     state: PortState = PortState.PENDING
     closed_for: float = 0.0
-    """For how long the task had been running when it last refused a connection."""
+    """For how long the task had been running when the port last refused a connection."""
 
 
 class PortChecks:
     """Probes the ports of running tasks on demand.
 
-    `has_names` tells whether this cluster has service discovery, which provides DNS names and VIPs.
+    The callback `has_names` returns whether this cluster has service discovery, which provides DNS names and VIPs.
     """
 
     def __init__(
@@ -63,14 +63,14 @@ class PortChecks:
         self._instances = instances
         self._has_service_discovery = has_names
         self._tests: dict[str, dict[tuple[str, int], _PortTest]] = {}
-        """The tests by app id, and then by task id and index of the port."""
+        """The probe results by app id, and then by task id and index of the port."""
 
     def update_app(self, app_id: str, spec: RunSpec | None) -> None:
         """Forget the app's tasks that have ended, and start probing the ports that have a VIP.
 
-        Marathon calls this whenever it has reconciled the app. Probing early means that the state of these ports is
-        known by the time somebody asks for the app's status. `spec` is the app's definition, or None if the app was
-        removed.
+        Marathon calls this after each change to the app or its instances. Probing early means that the state of these
+        ports is known by the time somebody asks for the app's status. `spec` is the app's definition, or None if the
+        app was removed.
         """
         tests = self._tests.pop(app_id, {})
         live_tests = {
@@ -84,9 +84,7 @@ class PortChecks:
             self.find_dead_vip(spec)
 
     def list_ports(self, spec: RunSpec) -> tuple[AppPort, ...]:
-        """Return the state of each of the app's ports. This also starts the probes of ports that were not probed
-        yet.
-        """
+        """Return the state of each of the app's ports, and start probing the ports that were not probed yet."""
         vips = self._list_vip_ports(spec)
         indexes = range(min(len(ports_of(spec)), _MAX_PROBED_PORTS))
         return tuple(self._examine_port(spec, index, has_vip=index in vips) for index in indexes)
@@ -94,7 +92,8 @@ class PortChecks:
     def find_dead_vip(self, spec: RunSpec) -> Symptom | None:
         """Return a description of the first port with a VIP that is still closed after `LISTEN_SECONDS`, or None.
 
-        A `Symptom`'s `seconds` is how long the task has run, and its `start_seconds` is how long the task may take.
+        In the resulting `Symptom`, `seconds` is how long the task has run, and `start_seconds` is how long the task may
+        take to open the port.
         """
         symptoms = [self._examine_port(spec, index, has_vip=True).symptom for index in self._list_vip_ports(spec)]
         return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
@@ -102,8 +101,8 @@ class PortChecks:
     def seconds_starting(self, instance: Instance) -> float:
         """Return how long an instance took to open its expected ports, or infinity if such a port is not open yet.
 
-        The expected ports are the first of these groups that is not empty: the ports with a health check, the ports
-        with a VIP, and the ports that are mapped into the container.
+        The expected ports are the ports with a health check. If there are none, they are the ports with a VIP. If there
+        are none of those either, they are the ports that are mapped into the container.
         """
         expected = (
             _list_health_check_ports(instance.app)
@@ -141,7 +140,10 @@ class PortChecks:
             self._clock.after(pause, lambda: self._try_again(probe, test))
 
     def _try_again(self, probe: Probe, test: _PortTest) -> None:
-        """Probe a port again if its task still exists and the result is still of interest. Otherwise drop the test."""
+        """Probe a port again if its task still exists, and the port has a VIP or was queried recently.
+
+        Otherwise forget the port's state.
+        """
         instance = self._instances.find_by_task(probe.task_id)
         is_asked_for = self._clock.monotonic() < test.asked_at + _INTEREST_SECONDS
         if instance and (is_asked_for or probe.number in self._list_vip_ports(instance.app)):
@@ -151,11 +153,12 @@ class PortChecks:
             self._tests.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
 
     def _examine_port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
-        """Return the state of one of the app's ports. It is CLOSED only if all examined instances refuse
-        connections.
+        """Return the state of one of the app's ports, which is CLOSED only if every examined instance refuses to
+        connect.
         """
         port, running = ports_of(spec)[index], self._list_running(spec)
-        # The generator is lazy, so an instance is probed only after all earlier instances have refused a connection.
+        # Use the first state that is not CLOSED. The generator is lazy, so an instance is probed only after all earlier
+        # instances have refused a connection.
         states = (self._query_state(instance, index) for instance in running)
         default_state = PortState.CLOSED if running else PortState.UNKNOWN
         state = next((state for state in states if state is not PortState.CLOSED), default_state)
@@ -175,7 +178,7 @@ class PortChecks:
         )
 
     def _list_running(self, spec: RunSpec) -> list[Instance]:
-        """Return up to `_MAX_PROBED_INSTANCES` running instances of the app's current configuration."""
+        """Return up to `_MAX_PROBED_INSTANCES` running instances, leaving out any that run an outdated definition."""
         running = (
             instance
             for instance in self._instances.list_by_app(spec.id)

@@ -1,24 +1,24 @@
 """The reconciler: compares an app's desired state with its instances, and decides what to launch and to kill.
 
-`reconcile` is a pure function that Marathon calls after every change. It keeps no state, so a new leader simply
-continues. `ReconcileQueue` collects the apps that have to be reconciled.
+`reconcile` is a pure function that Marathon calls after every change. It keeps no state, so a newly elected Marathon
+leader can simply continue. `ReconcileQueue` collects the apps that have to be reconciled.
 
 An app's *configuration* is its definition apart from the number of instances. A rolling upgrade replaces the instances
-that have another configuration, as in docs/deployments.md of the original Marathon. The upgrade has a minimum and a
-maximum. With 10 instances, a `minimumHealthCapacity` of 0.8 keeps at least 8 healthy, and a `maximumOverCapacity` of
-0.2 lets at most 12 exist.
+that have another configuration, as in docs/deployments.md of the original Marathon. During the upgrade, a *minimum*
+number of instances must keep serving, and at most a *maximum* number may exist. With 10 instances, a
+`minimumHealthCapacity` of 0.8 makes the minimum 8, and a `maximumOverCapacity` of 0.2 makes the maximum 12.
 
 The instances of an app are sorted into these sets:
 
-    staying    instances that should run, whether or not they have a task yet
-      old      staying instances that the upgrade must replace
+    staying    instances that Marathon has not decided to stop, whether or not they have a task yet
+      old      staying instances that the upgrade has yet to replace
       new      all other staying instances
-    leaving    instances that should not run, but whose tasks have not ended yet
+    leaving    instances that Marathon has decided to stop, but whose tasks have not ended yet
 
 Three kinds of instances are neither staying nor leaving:
 
 - A *suspended* instance, which is stopped but keeps its persistent volumes.
-- A *fallback* (see `fallbacks.py`): an unreachable instance that was replaced, but is remembered because its task may
+- A *fallback* (see `fallbacks.py`): an unreachable instance that was replaced. It is remembered because its task may
   still serve clients. `reconcile` only decides when a fallback is no longer needed.
 - Any other unreachable instance that was replaced, unless an upgrade counts it as old.
 
@@ -26,9 +26,9 @@ Invariants:
 
 - An instance is staying as soon as it is queued for launch, and leaving as soon as Marathon decides to stop it. So
   the next call of `reconcile` does not repeat a launch or a kill that is still in progress.
-- An upgrade kills a working old instance only if the minimum is still met without it. A new instance counts towards
-  the minimum once it has passed its checks. So an upgrade stalls at the minimum if its new instances never pass.
-  `giving_way.py` stops one more old instance if the agents have no room for the new instances.
+- An upgrade kills a working old instance only if the minimum is still met afterwards. A new instance counts towards
+  the minimum once it has passed its checks. So an upgrade stalls at the minimum if its new instances never pass. (If
+  the agents have no room for the new instances, `giving_way.py` stops one more old instance.)
 - An upgrade launches nothing beyond the maximum, and leaving instances count towards the maximum.
 """
 
@@ -47,7 +47,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _REST_FACTOR = 3
-"""After a run that took too long, the queue pauses for this multiple of the run's duration.
+"""After a run that took too long, `ReconcileQueue` pauses for this multiple of the run's duration.
 
 The pause lasts at most `_LONGEST_REST_SECONDS`.
 """
@@ -71,15 +71,16 @@ class DesiredState(msgspec.Struct, frozen=True):
     keep: bool = False
     """Whether to kill nothing, even if there are too many instances.
 
-    This is set while a deployment has not reached the app yet. A new leader repeats a deployment from its first step.
-    That repetition must not kill instances that a later step had already started under the previous leader.
+    This is set while a deployment's steps have not reached the app yet. It matters after a change of leader, because
+    the new leader repeats the deployment from the first step. Under the previous leader, a later step may already have
+    started instances, and these must not be killed.
     """
     remove: bool = False
-    """Whether to remove the app, and release what is reserved for it."""
+    """Whether to remove the app, and release its reserved resources."""
     count_before: int = 0
     """In a deployment, the `count` that the app had before that deployment."""
     lacks_room: bool = False
-    """Whether `app` needs more resources than are reserved so far for an instance with persistent volumes.
+    """Whether an instance with persistent volumes has a reservation that is still too small for `app`.
 
     No running instance is replaced while this is true.
     """
@@ -131,15 +132,16 @@ def _find_unneeded_fallbacks(
 ) -> list[Instance]:
     """Return the fallbacks that the app no longer needs.
 
-    The app keeps as many fallbacks as it is short of serving instances. `others` are the app's instances that are not
-    fallbacks, and `is_done` tells whether `others` have reached the desired state.
+    The app keeps one fallback for each serving instance that it lacks. If it should have 5 instances and 3 are serving,
+    it keeps 2 fallbacks. `others` are the app's instances that are not fallbacks, and `is_done` tells whether `others`
+    have reached the desired state.
     """
     serving_count = sum(map(view.serves, others))
     outdated: list[Instance] = []
     if desired.replace:
-        # An upgrade treats a fallback of the old configuration like an old instance: it keeps only as many as it needs
-        # to meet the minimum, and none once it is done. Dropping them all at the start would cause an outage if no new
-        # instance can be launched.
+        # Fallbacks of the old configuration are treated like old instances. The upgrade keeps only enough of them to
+        # meet the minimum, and drops the rest when it is done. Dropping all of them at the start would cause an outage
+        # if no new instance can be launched.
         configuration = config_version(desired.app)
         old = [instance for instance in fallbacks if config_version(instance.app) != configuration]
         min_serving, _ = compute_upgrade_limits(desired)
@@ -160,7 +162,8 @@ def _reconcile_regular_instances(
         instance.id for instance in instances if desired.replace and config_version(instance.app) != configuration
     }
     # UNREACHABLE_INACTIVE marks an unreachable instance that was replaced. Such an instance counts as staying only if
-    # it is outdated. The upgrade then kills it, so the old version does not serve again when the agent returns.
+    # it is outdated. That makes the upgrade kill the instance, so that the old version does not serve again when the
+    # agent returns.
     staying = [
         instance
         for instance in instances
@@ -185,8 +188,8 @@ def _scale(
 
     kill: tuple[Instance, ...] = ()
     surplus = -missing
-    # A requested scale-down follows the app's `killSelection`. Any other surplus comes from unreachable instances that
-    # have returned.
+    # If a user has scaled the app down, the app's setting `killSelection` chooses the instances to kill. Any other
+    # surplus comes from unreachable instances that have returned after they were replaced.
     if surplus > 0 and (desired.kills or desired.count < desired.count_before):
         kill = select(desired.app, staying, surplus, desired.kills, view.healthy)
     elif surplus > 0:
@@ -202,8 +205,8 @@ def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
     """Return whether the instance has to be ready before the desired state counts as reached."""
     if instance.created >= desired.since:
         return True
-    # An older instance must be ready too if its task is launched during this upgrade. That happens if a cancelled
-    # deployment created the instance but never launched it.
+    # An instance from before this upgrade must be ready too, if its task is launched during the upgrade. That happens
+    # if a cancelled deployment created the instance but never launched it.
     return desired.replace and (instance.task is None or instance.task.staged_at >= desired.since)
 
 
@@ -231,21 +234,22 @@ def _advance_upgrade(
     old_still_needed = max(0, min_serving - ready_new_count)
     killable_count = len(serving)
     if old_still_needed:
-        # Count only the instances whose health checks have had a result. The other instances may not be serving at all.
-        # A new leader, for example, has no results yet.
+        # `view.heard` tells whether an instance's health checks have had a result. Count only those instances, because
+        # the others may not be serving at all. A new leader, for example, has no results yet.
         killable_count = sum(map(view.heard, serving)) - old_still_needed
 
     surplus_new = len(new) - desired.count
     if killable_count > 0:
         kill += select(desired.app, serving, killable_count, desired.kills, view.healthy)
-    # The replacement would not fit into the instance's reservation, so stopping the running task would only cause an
+    # A new task would not fit into the instance's reservation yet, so stopping the running task would only cause an
     # outage.
     if desired.lacks_room:
         kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
 
-    # Tasks that are being killed still hold their resources. Old instances that are only queued hold none.
+    # Count the instances that use up the maximum. Tasks that are being killed count, because they still hold resources.
+    # Old instances that only wait in the launch queue hold no resources, and do not count.
     existing_count = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)
     launch = max(0, min(desired.count - len(new), max_existing - existing_count))
     return ReconcileResult(launch, tuple(kill), done=False)
@@ -254,7 +258,7 @@ def _advance_upgrade(
 def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
     """Return how many instances must keep serving during an upgrade, and how many may exist at most."""
     strategy = desired.app.upgradeStrategy
-    # Without rounding, 100 * 0.07 is slightly more than 7, and would become 8.
+    # Round first: in floating point, 100 * 0.07 is slightly more than 7, and `ceil` would make it 8.
     min_serving = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))
     if desired.app.resident:
         # The app has persistent volumes, and an additional instance would get empty volumes. So each instance is
@@ -268,8 +272,8 @@ def compute_upgrade_limits(desired: DesiredState) -> tuple[int, int]:
 class ReconcileQueue:
     """The queue of apps to reconcile. The callback `reconcile` gets an app's id, and may add more apps to the queue.
 
-    One run of the queue blocks the event loop, so it ends after about `TURN_SECONDS`. If more apps are waiting, as
-    after thousands were created, other work runs before the queue continues.
+    A run of the queue blocks the event loop, so each run ends after a short time slice, `TURN_SECONDS`. Apps may still
+    be waiting then, for example after thousands were created. Other work runs before the queue continues with them.
     """
 
     def __init__(self, clock: Clock, reconcile: Callable[[str], None]) -> None:
@@ -309,9 +313,9 @@ class ReconcileQueue:
         finally:
             self._is_running = False
 
-        # A single very large app can take much longer than `TURN_SECONDS`. Pause after such a run. An HTTP request
-        # needs several iterations of the event loop, and without the pause it would wait for that app in each
-        # iteration.
+        # A single very large app can take much longer than `TURN_SECONDS`, so pause after such a run. Serving one HTTP
+        # request takes several iterations of the event loop. Without the pause, the request would wait for the large
+        # app in every iteration.
         if (took := self._clock.monotonic() - began) > 2 * TURN_SECONDS:
             self._rests_until = self._clock.monotonic() + min(_REST_FACTOR * took, _LONGEST_REST_SECONDS)
         self.run_soon()

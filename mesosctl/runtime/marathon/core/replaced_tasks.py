@@ -1,12 +1,12 @@
-"""Records the unreachable tasks that Marathon has replaced and no longer counts, but that may still be running.
+"""Keeps records of the unreachable tasks that Marathon has replaced, because those tasks may still be running.
 
-Such tasks get no requests, and are killed if they become reachable again. A record only serves to show people that an
-app may have more copies than Marathon counts. A record is dropped when the master reports the end of the task, or a day
-after the loss of its agent.
+Such a task no longer counts as an instance of its app and gets no requests. It is killed if it becomes reachable again.
+The record only shows users that the app may have more copies than Marathon counts. The record is dropped when the
+master reports that the task has ended, or a day after the task's agent was lost.
 
-A record is stored as an `Instance` with the condition UnreachableInactive and the goal Decommissioned. That keeps a
-downgrade safe: a release of mesosctl that does not know about records simply deletes such an instance. A record is
-never entered into `Instances`, the table of live instances.
+A record is stored as an `Instance` with the condition UnreachableInactive and the goal Decommissioned. This form makes
+it safe to downgrade mesosctl: an older release takes the record for an instance that is being removed, and deletes it.
+A record is never entered into `Instances`, the table of live instances.
 """
 
 from __future__ import annotations
@@ -47,9 +47,10 @@ class ReplacedTasks:
         return list(self._by_app.get(app_id, {}).values())
 
     def add(self, instance: Instance) -> None:
-        """Record an unreachable instance that Marathon has just removed from its live instances.
+        """Record an unreachable instance that Marathon has just removed from the table of live instances.
 
-        No record is made if the instance has persistent volumes, or if its agent was lost more than a day ago.
+        No record is made if the instance has a reservation for persistent volumes, or if its agent was lost more than a
+        day ago.
         """
         if instance.reservation or self._has_expired(instance):
             return
@@ -58,7 +59,7 @@ class ReplacedTasks:
         self._effects.persist((InstanceChanged(record),), lambda: None)
 
     def note_end(self, task_id: str) -> None:
-        """Drop the record of a task that has ended, if there is one."""
+        """Drop the record of this task, because the task has ended. Do nothing if the task has no record."""
         if record := self._by_task.get(task_id):
             self.drop(record)
 
@@ -77,8 +78,9 @@ class ReplacedTasks:
 
     def _index(self, record: Instance) -> None:
         self._by_app.setdefault(record.app_id, {})[record.id] = record
-        # A pod has one task for each container, and keeps running after a container has finished. Leave out finished
-        # tasks, so that a repeated report of their end does not drop the record.
+        # A pod has one task for each container, and keeps running after one container has finished. Do not index the
+        # tasks that have already finished. Otherwise a repeated report of such a task's end would drop the whole pod's
+        # record.
         self._by_task.update((task.id, record) for task in record.tasks if not task.condition.terminal)
 
     def _has_expired(self, instance: Instance) -> bool:
