@@ -1,11 +1,11 @@
 """The operations behind `mesosctl user add` and `mesosctl user remove`, for the users of a secured cluster.
 
 Each operation changes the list of users, and writes the list to the "logins" files that masters, agents and Marathon
-read. No service is restarted. A user's "level" says what the user may do. For example, the level `deploy` may only
-change certain groups of apps.
+read. No service is restarted. A user's "level" says what the user may do. For example, a user with the level `deploy`
+may change only the apps in certain Marathon groups, such as `/shop`.
 
 Each operator's machine keeps a copy of the list. Every change increments the `revision` of the user's record, so that
-the copies can be merged.
+the newest record wins when copies are merged.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _DOCS = "docs/users.md"
 
 
 def _make_login_resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the logins files that a host must have.
+    """Return the logins files that a host must have. `facts` is what the host has reported about itself.
 
     The result is empty if Mesos and Marathon are not installed on the host yet. `bootstrap` will add the files later.
     """
@@ -73,8 +73,8 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
 
         servers = [host.name for host in context.cluster.hosts if host.is_server]
         # Only the servers (the hosts of ZooKeeper, the masters and Marathon) know which changes other operators have
-        # made to the users. So at least one server must have answered. `context.facts` has a key for each host that
-        # did.
+        # made to the users. So at least one server must have answered. The keys of `context.facts` are the hosts that
+        # answered.
         if context.facts.keys().isdisjoint(servers):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
@@ -98,7 +98,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
 
 @dataclass(kw_only=True)
 class AddUser(_ChangeUser):
-    """Adds a user, or gives an existing one a new password and new rights. Invalid arguments raise UsageError."""
+    """Adds a user, or gives an existing user a new password and new rights. Invalid arguments raise UsageError."""
 
     action = "user add"
     name: str
@@ -129,7 +129,8 @@ class AddUser(_ChangeUser):
         """Return the plan with the new record and its password hash.
 
         Raises RefusedError if the name is reserved, or if the user exists and may not be replaced. The level `deploy`
-        is also refused if some agent runs all tasks as root, because the level's limits could not be enforced there.
+        is also refused if some agent runs all tasks as root, because the user could then get around the level's limits
+        with a task on that agent.
         """
         if logins.is_reserved(cluster, self.name):
             raise RefusedError(f"{self.name} is one of the cluster's own credentials", fix="choose another name")
@@ -158,7 +159,8 @@ class AddUser(_ChangeUser):
 class RemoveUser(_ChangeUser):
     """Removes a user by clearing the password hash in the user's record.
 
-    The record itself is kept. If some hosts missed the removal, the operator can therefore run the command again.
+    The record itself is kept. So the command still finds the user if it has to be run again, for hosts that missed the
+    removal.
     """
 
     action = "user remove"
@@ -189,6 +191,8 @@ def _require_logins_support(context: ClusterReader) -> None:
 
     Also raises RefusedError if nothing is installed yet.
     """
+    # For each host, the Mesos and Marathon programs that are installed there. A program that can read a logins file has
+    # been installed with the flag `logins`.
     programs = {
         name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]
         for name, facts in context.facts.items()

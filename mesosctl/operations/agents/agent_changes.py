@@ -1,13 +1,14 @@
 """Asks the Mesos master whether it is safe to change the configuration of running agents.
 
 Two rules are checked. An agent may not be given fewer resources than its tasks and reservations hold. And if a change
-would end the agent's tasks, the agent must have been drained first. Each violation becomes a "refusal", a `Problem`
-that stops the command.
+would end the agent's tasks, `mesosctl drain` must first have moved the tasks to other agents. Each violation becomes a
+"refusal", a `Problem` that stops the command.
 
-If no master answers, nothing is refused, because the command may be about to repair the masters. Other safety checks
-need no master, and have already refused changes that would lose tasks or volumes.
+If no master answers, nothing is refused, because the command may be about to repair the masters. That is safe, because
+other checks need no master, and have already refused changes that would lose tasks or volumes.
 
-`facts` are what a host has reported about itself, such as the flags that its agent has now.
+`facts` are what a host has reported about itself, such as the flags that its agent has now. The inventory determines
+the agent's new flags.
 """
 
 from __future__ import annotations
@@ -37,10 +38,11 @@ class ChangedAgent(NamedTuple):
 
     host: Host
     reconfiguration: Reconfiguration
-    """What happens to the agent's id and tasks (its `fate`), and why."""
+    """What the change does to the agent's id and tasks, and why. The attribute `fate` names the effect."""
     amounts: dict[str, str]
-    """The new amount of each resource that changes, by name. The amount is "" if the flags no longer provide the
-    resource.
+    """The new amount of each resource that changes, by name.
+
+    The amount is "" if the new flags no longer provide the resource.
     """
 
     @property
@@ -52,8 +54,9 @@ class ChangedAgent(NamedTuple):
 
 
 def find_agent_refusals(context: ClusterReader) -> list[Problem]:
-    """Return the refusals for all selected agents whose configuration changes. The list is empty if no master
-    answers.
+    """Return the refusals for all selected agents whose configuration changes.
+
+    The list is empty if no master answers.
     """
     reached_agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in context.facts)
     changed = [
@@ -77,8 +80,9 @@ def find_agent_refusals(context: ClusterReader) -> list[Problem]:
 def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
     """Yield a refusal for each agent whose resources, attributes or name would change.
 
-    This is called when `--limit` makes a command reconfigure agents without upgrading them. An agent that runs an older
-    version of Mesos may fail to start after such a change.
+    This function is called when a command would reconfigure agents but skip their upgrade, because `--limit` selects
+    only some stages of the installation. An agent that still runs an older version of Mesos may fail to start with the
+    new configuration.
     """
     for host in context.limit.hosts:
         if (facts := context.facts.get(host.name)) and compare_agent_flags(context.cluster, host, facts).all:
@@ -89,8 +93,8 @@ def find_refusals_before_upgrade(context: ClusterReader) -> Iterator[Problem]:
 def compare_agent_flags(cluster: Cluster, host: Host, facts: Facts) -> Changes:
     """Return how the inventory would change the resources, attributes and name of an agent that has run before.
 
-    An agent keeps exiting if its installed flags conflict with its earlier registration (`agent.rejected`). The result
-    is empty for such an agent, because changing the flags back is always safe.
+    `agent.rejected` means that the agent exits at every start, because its installed flags conflict with its earlier
+    registration. For such an agent no changes are reported, so that the operator can always change the flags back.
     """
     agent = facts.mesos.agent
     if not (host.has(Role.AGENT) and agent and agent.started):
@@ -111,13 +115,13 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
     flags = agent_flags(cluster, host, facts)
     old_amounts = offered.parse_amounts(facts.mesos.agent.flags.get("resources", ""))
     new_amounts = offered.parse_amounts(flags.get("resources", ""))
-    # A resource's name may include a role, as in `mem(db)`. The agent measures the `DETECTED_RESOURCES`, such as `mem`,
-    # by itself, unless its flags set them for any role.
+    # The agent measures the `DETECTED_RESOURCES`, such as `mem`, by itself, unless its flags set them. A flag for one
+    # role, such as `mem(db)`, is enough to turn off the detection of `mem`.
     declared_without_roles = {name.partition("(")[0] for name in new_amounts}
     still_detected = {name for name in DETECTED_RESOURCES if name not in declared_without_roles}
 
-    # Resources that the agent still detects are not compared. But setting only `mem(db)` turns off the detection of
-    # unreserved `mem` too, and therefore also counts as a change of `mem`.
+    # If the flags' amounts differ, compare every resource that the agent will no longer detect. For example, new flags
+    # that set only `mem(db)` leave the agent without unreserved `mem`, so `mem` changes to "".
     names = (
         sorted({*old_amounts, *new_amounts, *DETECTED_RESOURCES} - still_detected) if old_amounts != new_amounts else []
     )
@@ -133,7 +137,8 @@ def find_agent_change(cluster: Cluster, host: Host, facts: Facts) -> ChangedAgen
 def find_change_problems(cluster: Cluster, change: ChangedAgent, agents: Sequence[Agent]) -> Iterator[Problem]:
     """Yield a problem if the agent must be drained but is not, and a problem for each resource that would be too small.
 
-    `agents` is the master's list of agents. Nothing is yielded if the master does not list the changed agent.
+    `agents` is the master's list of agents. The changed agent is looked up there by its host, or by its former name if
+    it is being renamed. Nothing is yielded if the agent is not found.
     """
     # Imported here, because most runs call no API.
     from mesosctl.clients.master import find_agent_of_host

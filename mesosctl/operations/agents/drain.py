@@ -1,8 +1,11 @@
 """The operations behind `mesosctl drain`, which takes an agent out of service, and `undrain`, which reverses that.
 
-Draining deactivates the agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain` in
-`mesosctl.operations.apps.drain` does that work. This module wraps the class in operations, and has helpers for other
+Draining deactivates a Mesos agent, so that it gets no new tasks, and moves its tasks to other agents. The class `Drain`
+in `mesosctl.operations.apps.drain` does that work. This module wraps the class in operations, and has helpers for other
 operations that need to drain a host.
+
+An operation's `plan` method changes nothing. Its `apply` method is called afterwards, if the plan is `pending`, which
+means that there is work to do.
 """
 
 from __future__ import annotations
@@ -47,8 +50,9 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
         return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
 
     def impact(self, plan: DrainPlan, context: ClusterReader) -> Impact:
-        """Announce the apps that will lose tasks without a replacement, so that they are not expected to keep
-        working.
+        """Return the apps that will lose tasks without a replacement.
+
+        After an operation, mesosctl checks that the apps still work. These apps are exempt from that check.
         """
         return Impact(interrupted=plan.moves.killed)
 
@@ -88,9 +92,7 @@ def find_agent(cluster: Cluster, name: str) -> Host:
 
 
 def find_drained_hosts(context: ClusterReader) -> dict[str, str]:
-    """Return the deactivated agents. Each key is an agent's hostname in Mesos, and its value is the name in the
-    inventory.
-    """
+    """Return the deactivated agents, as a mapping from the hostname in Mesos to the name in the inventory."""
     with context.apis() as apis:
         drained = [agent for agent in apis.master().agents() if agent.deactivated]
     return {
@@ -107,8 +109,8 @@ def open_drain(
 ) -> Iterator[Drain]:
     """Connect to the master and to Marathon, and provide a `Drain` for this host.
 
-    `waits_for_room` decides what happens to a task if no other agent has room for it. If it is true, the drain waits
-    for free resources. Otherwise the task is killed.
+    `waits_for_room` applies when no other agent has enough free resources for a task. If `waits_for_room` is true, the
+    drain waits for resources. Otherwise the task is killed.
     """
     with context.apis() as apis:
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None

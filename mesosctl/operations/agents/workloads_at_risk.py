@@ -41,8 +41,8 @@ def list_workloads_at_risk(context: ClusterReader) -> list[Holdings]:
         report = reports.get(name)
         if report is None or report.error:
             report = _read_holdings_from_facts(name, host_facts, report.error if report else None)
-        # Importing a volume moves the volume's old data into a trash folder on the disk. An agent that lacks the trash
-        # feature does not report that folder, so take it from the facts.
+        # An agent without the trash feature reports no trash. Its host can still have a trash folder, because mesosctl
+        # moves a volume's old data there when it imports new data. So take the trash from the facts.
         elif not cluster.can(Capability.TRASH):
             report = replace(report, trash=_read_holdings_from_facts(name, host_facts, None).trash)
         # Prefer the work directory that is configured on the host, and fall back to the inventory's setting.
@@ -60,6 +60,7 @@ def _read_holdings_from_facts(host: str, facts: Facts, error: MesosctlError | No
 
     def make_volume(path: str, *, trashed: bool) -> StoredVolume:
         name = PurePosixPath(path).name
+        # A path reveals only the name of the volume or trash entry, so the other fields stay empty.
         unknown = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)
         if trashed:
             return replace(unknown, entry=name)

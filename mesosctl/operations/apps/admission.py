@@ -1,11 +1,11 @@
 """Asks Marathon for a dry run of a change to apps or jobs, and turns the result into the error that stops a command.
 
-The result is a `Verdict`, which lists three kinds of `Finding`. `refusals` always stop the command. `mistakes` are
-probably wrong, and stop the command unless the user passes `--accept CODE`. `warnings` are only printed. The rules are
-in Marathon and in `shared.marathon_model`, not here.
+The result of the dry run is a `Verdict`, which has three lists of `Finding`. Its `refusals` always stop the command.
+Its `mistakes` are things that the user probably did not intend, and stop the command unless the user passes `--accept
+CODE`. Its `warnings` are only printed. The rules are in Marathon and in `shared.marathon_model`, not here.
 
-mesosctl ships its own implementation of Marathon, which has had a dry run since version 0.4. The original Marathon has
-no dry run. Without a dry run, the same checks are made locally as far as possible.
+mesosctl ships its own implementation of Marathon, which has had a dry run since mesosctl 0.4. The original Marathon has
+no dry run. For a Marathon without a dry run, this module makes the same checks locally as far as possible.
 """
 
 from __future__ import annotations
@@ -38,9 +38,7 @@ _LOST_FIELD_CODES = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
 
 
 def fetch_verdict(connection: ClusterConnection, change: Change) -> Verdict:
-    """Return the result of Marathon's dry run of a change. If this Marathon has no dry run, check the change
-    locally.
-    """
+    """Return the result of Marathon's dry run of a change, or of local checks if this Marathon has no dry run."""
     return connection.marathon.verdict(change) or _compute_verdict_locally(connection, change)
 
 
@@ -75,7 +73,8 @@ def make_refusal_error(
 def list_known_unserved(verdict: Verdict) -> frozenset[str]:
     """Return the ids of the apps whose labels ask for something, such as a URL, that the cluster will not serve.
 
-    If the command goes on, the user has accepted this problem, either with `--accept` now or in an earlier command.
+    The problem is "known" because a command goes on only after the user has accepted it with `--accept`, either now or
+    in an earlier command.
     """
     findings = (*verdict.mistakes, *verdict.warnings)
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
@@ -84,8 +83,9 @@ def list_known_unserved(verdict: Verdict) -> frozenset[str]:
 def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
     """Return the warnings about fields that Marathon ignores or drops.
 
-    Such a field is only a warning if its definition has not changed. The warning does not stop the command, but it
-    means that the app does not do what its file says. Warnings whose codes are in `accepted` are omitted.
+    In a new or changed definition, such a field is a mistake, and stops the command. In an unchanged definition it is
+    only a warning, but the app still does not do what its file says. Warnings whose codes are in `accepted` are
+    omitted.
     """
     return tuple(
         finding for finding in verdict.warnings if finding.code in _LOST_FIELD_CODES and finding.code not in accepted
@@ -93,7 +93,7 @@ def list_lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Findi
 
 
 def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
-    """Return the findings which mean that an app may not find its data, such as a volume that starts empty.
+    """Return the findings about apps that may not find their data, for example because a volume starts empty.
 
     The command prints these findings again at the end of its output, where they are less likely to be overlooked.
     """
@@ -104,7 +104,7 @@ def list_data_risks(verdict: Verdict) -> tuple[Finding, ...]:
 def add_lost_field_warnings(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
     """Return the verdict plus a warning for each field in `definitions` that Marathon would ignore or drop.
 
-    This is for definitions that were not part of the dry run, so they are checked locally.
+    `definitions` were not part of Marathon's dry run, so this function checks them locally.
     """
     if not definitions:
         return verdict
@@ -161,7 +161,7 @@ def _to_acceptable_problem(mistake: Finding, sources: Mapping[str, str]) -> Prob
 
 
 def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> Verdict:
-    """Return a verdict for a Marathon that has no dry run, from its stored definitions, settings and deployments."""
+    """Compute a verdict for a Marathon that has no dry run, from Marathon's definitions, settings and deployments."""
     from mesosctl.shared.marathon_model.preview import preview_change
 
     marathon = connection.marathon
@@ -178,6 +178,8 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
             if definition["id"] in changed:
                 refusals += _find_unsupported_features(marathon, definition)
 
+    # A deployment in progress locks its apps. It blocks the change, unless the change is forced and overrides the
+    # deployment.
     blocking_deployments = tuple(deployment.id for deployment in list_in_progress(marathon, changed)) if changed else ()
     if blocking_deployments and not change.force:
         refusals.append(
@@ -191,8 +193,7 @@ def _compute_verdict_locally(connection: ClusterConnection, change: Change) -> V
 def _fetch_setup(marathon: MarathonClient) -> Setup | None:
     """Return the settings that decide which definitions a Marathon accepts.
 
-    Return None unless this is the Marathon that mesosctl ships, because the rules of other Marathons are not known
-    here.
+    Return None unless this is the Marathon that mesosctl ships, because the rules of other Marathons are unknown.
     """
     info = marathon.cached_info()
     if info.buildref != BUNDLED_BUILDREF:
@@ -205,7 +206,9 @@ def _fetch_setup(marathon: MarathonClient) -> Setup | None:
 
 
 def _find_unsupported_features(marathon: MarathonClient, definition: Spec) -> list[Finding]:
-    """Return refusals for a definition's secrets and resource limits if this older Marathon cannot provide them."""
+    """Return refusals for a definition's secrets and resource limits, if an old version of mesosctl's Marathon lacks
+    support for them.
+    """
     violations: list[Violation] = []
     # A definition that cannot be parsed is skipped. Either `preview_change` has already refused it, or it is a partial
     # update, which lacks required fields.

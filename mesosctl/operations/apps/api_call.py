@@ -79,6 +79,7 @@ def build_api_call(path: str, method: str | None, body: bytes | None, headers: S
     is_event_stream = target.partition("?")[0].rstrip("/") == "/v2/events"
     all_headers = {"Accept": "text/event-stream" if is_event_stream else f"{_JSON}, */*;q=0.5"}
     if body is not None:
+        # A body that begins with `name=` is taken for a form. Any other body is taken for JSON.
         is_form = re.match(rb"[\w.-]+=", body)
         all_headers["Content-Type"] = "application/x-www-form-urlencoded" if is_form else _JSON
 
@@ -95,7 +96,8 @@ def choose_server(connection: ClusterConnection, call: ApiCall, to: str | None) 
     """Return the server for a request: a responding Marathon, or the leading master.
 
     `to` is "marathon" or "master". If `to` is None, the request's path decides. Raises MesosctlError if the server
-    cannot be reached, or if the master would forward the user's password to an agent.
+    cannot be reached. Also raises if the master would forward the request to an agent together with the user's
+    password, because agents must not learn that password.
     """
     if (to or call.server) == "marathon":
         return connection.marathon.find_responding_server()

@@ -3,6 +3,8 @@
 The command deploys the changed apps and pods together as one "release", and rolls the release back if it fails. Then
 the command stores the jobs. With `--prune`, it finally destroys the apps and pods that the files no longer define, but
 only within the given groups.
+
+A `Definition` describes one app, pod, group or job. Its `body` is the JSON object, which has the type `Spec`.
 """
 
 from __future__ import annotations
@@ -63,8 +65,9 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
     """The values of `--group`. If there are no values, `--prune` applies to the groups that the files define."""
     force: bool = False
     accepted: Sequence[str] = ()
-    """The values of `--accept`. Each is the code of a probable mistake in a definition, which would stop the
-    command.
+    """The values of `--accept`.
+
+    A probable mistake in a definition stops the command, unless the mistake's code is listed here.
     """
 
     def plan(self, connection: ClusterConnection) -> ApplyPlan:
@@ -138,8 +141,8 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         """Return the groups in which `--prune` may destroy apps.
 
         These are the groups given with `--group`, or by default the groups that the files define. Raises UsageError if
-        there is no group to prune, or if the files define nothing inside one of the groups. In that case the user has
-        probably given the wrong files.
+        there is no group to prune. Also raises if the files define nothing inside one of the groups, because the user
+        has then probably given the wrong files.
         """
         if self.pruned_groups and not self.prunes:
             raise UsageError("--group sets the scope of --prune", fix="add --prune")
@@ -171,11 +174,12 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
     The change is an update, a change of only the instance count, or no change at all.
     """
     from_file = specs.build_replacement(before, definition.body)
-    # A rollback never removes or shrinks a volume, so the stored app may have volumes that its file lacks. Keep those
-    # volumes.
+    # The stored app may have volumes that its file lacks. That happens after a failed release has added a volume,
+    # because a rollback never removes or shrinks volumes. Keep such volumes.
     after = add_kept_volumes_to_file(from_file, before)
-    # The labels that mesosctl itself adds do not count as a change by the user. `whole` means that the new definition
-    # replaces the old one entirely, instead of being merged into it.
+    # mesosctl adds labels of its own to apps. Leave those labels out of the comparison, because they are not changes by
+    # the user. `whole` means that the new definition replaces the stored definition entirely, instead of being merged
+    # into it.
     change = compare_specs(_strip_own_labels(before), _strip_own_labels(after), whole=True)
 
     kind = change.kind
@@ -185,11 +189,12 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
         if not other_differences:
             kind = ChangeKind.SCALE
     elif specs.is_suspended_by_rollback(before):
-        # A rollback has scaled the app to zero and marked it with a label. The comparison found no difference, so the
-        # file asks for zero instances too. A request is still needed to remove the label.
+        # A rollback has scaled the app to zero, and has marked the app with a label. The comparison found no
+        # difference, so the file asks for zero instances too. A request is still needed, to remove the label.
         kind = ChangeKind.SCALE
 
-    # Changing only mesosctl's own labels would restart the app, so keep them unless the app is updated anyway.
+    # Any change of labels restarts the app. So leave mesosctl's own labels as they are, unless the app is updated
+    # anyway.
     if kind is not ChangeKind.UPDATE and "labels" in from_file:
         after = {**after, "labels": from_file["labels"]}
     wants_zero_instances = specs.stated_instances(definition.body) == 0
@@ -197,9 +202,7 @@ def _plan_replacement(before: Spec, definition: Definition) -> SpecChange:
 
 
 def _describe_kept_volumes(tree: DesiredTree) -> Iterator[str]:
-    """Yield a warning for each volume that an app keeps although its file omits the volume or declares a smaller
-    size.
-    """
+    """Yield a warning for each volume that an app keeps although its file omits or shrinks the volume."""
     for id, member in tree.specs.items():
         if id in tree.present:
             yield from describe_volumes_added_to_file(member.body, tree.present[id].body)

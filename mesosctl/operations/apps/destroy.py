@@ -59,9 +59,9 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
             question=f"Destroy {', '.join(doomed or ids)}?",
         )
 
-        # Marathon refuses to destroy an app while a deployment locks it. Override the lock even without `--force` if
-        # the deployment is only trying to start the app for the first time. That deployment must affect only the apps
-        # given as `among`, which are being destroyed anyway.
+        # Marathon refuses to destroy an app that a deployment has locked, unless the request is forced. Force it even
+        # without `--force` if the deployment is only trying to start the app for the first time. Forcing cancels the
+        # whole deployment, so this is done only if all apps of that deployment are being destroyed (`among`).
         force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
 
         # Ask Marathon for a dry run of the removal, and add its result (the "verdict") to the plan.

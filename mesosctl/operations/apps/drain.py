@@ -41,8 +41,8 @@ class Drain:
     """The drain of one host. Each step can be repeated, so an interrupted drain can be run again.
 
     `marathon` is None in a cluster without Marathon. `timeout` is in seconds, and applies to each wait separately.
-    `waits_for_room` decides what happens to a task if no other agent has room for it: the drain either waits for free
-    resources, or kills the task.
+    `waits_for_room` applies when no other agent has enough free resources for a task. If `waits_for_room` is true, the
+    drain waits for resources. Otherwise the task is killed.
     """
 
     def __init__(
@@ -76,16 +76,17 @@ class Drain:
     def plan(self, successor: str = "") -> Moves:
         """Return what a drain would do now.
 
-        If `successor` is given, plan as if a new agent with that host name, and with this agent's resources and
-        attributes, had already joined.
+        `successor` is the host name of a new agent that is going to replace this agent. If it is given, plan as if the
+        successor had already joined, with this agent's resources and attributes.
         """
         return self._make_plan(self._fetch_workloads(), successor)
 
     def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
         """Drain the agent, and return once it has no tasks. `tell` is called with progress messages.
 
-        `confirmed` is the plan that the operator has seen. An app loses a task without a replacement only if that plan
-        said so. If the drain cannot continue, this method raises MesosctlError, and the apps keep running.
+        `confirmed` is the plan that the operator has seen. An app loses a task without a replacement only if the
+        confirmed plan announced that loss. If the drain cannot continue, this method raises MesosctlError, and the apps
+        keep running.
         """
         self._refuse_concurrent_drain(confirmed)
         self._wait_for_deployments(confirmed.agent, tell)
@@ -142,7 +143,8 @@ class Drain:
     def _list_down_agents(self, agents: Sequence[Agent]) -> list[str]:
         """Return the names of the inventory's other agent hosts whose agents are down.
 
-        The master reports a deliberately drained agent as inactive too. So a deactivated agent is not considered down.
+        An agent that was deliberately deactivated does not count as down, although the master does not report it as
+        `connected`.
         """
         responding = [agent for agent in agents if agent.connected or agent.deactivated]
         others = (host for host in self._cluster.with_role(Role.AGENT) if host.name != self._host.name)
@@ -262,8 +264,9 @@ class Drain:
     def _read_original_counts(self, current: Workloads) -> dict[str, int]:
         """Return the original instance count of each app that this drain has scaled up.
 
-        An app is omitted unless its current count is above the original count and at most the temporary count. Any
-        other count means that the app has been scaled back, or that someone else has scaled it.
+        The file has an app's original count and its temporary count, such as 4 and 6. The app counts as scaled up only
+        if its current count is above the first and at most the second, here 5 or 6. Any other count means that the app
+        has been scaled back, or that someone else has scaled it.
         """
         counts = _read_saved_counts(self._counts_file).items()
         return {
@@ -273,9 +276,7 @@ class Drain:
         }
 
     def _poll_workloads(self, condition: Callable[[Workloads], bool]) -> Workloads | None:
-        """Poll the state of the apps and pods until `condition` is true, and return that state. Return None on
-        timeout.
-        """
+        """Poll the state of the apps and pods until `condition` is true, and return that state, or None on timeout."""
         current: Workloads = {}
 
         def holds_now() -> bool:
@@ -283,6 +284,7 @@ class Drain:
             current = self._fetch_workloads()
             return condition(current)
 
+        # These errors occur while a new Marathon leader is being elected. Keep polling after them.
         election_errors = (TransportError, Unavailable)
         is_met = wait_until(holds_now, timeout=self._timeout, interval=POLL_SECONDS, ignoring=election_errors)
         return current if is_met else None
@@ -302,15 +304,15 @@ def _read_saved_counts(path: Path) -> dict[str, tuple[int, int]]:
         counts = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    # An entry may be a single number, the original count. In that case assume the highest possible temporary count: a
-    # drain at most doubles an app.
+    # An entry is normally a pair. An entry that is a single number is the original count. For its temporary count,
+    # assume the highest possible value: a drain at most doubles an app's instances.
     return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
 
 
 def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
     """Return whether enough instances of an app are ready on other agents.
 
-    Tasks on the drained agent do not count, because they may be unhealthy, which may be the very reason for the drain.
+    Tasks on the drained agent do not count. They may be unhealthy, and that may be the very reason for the drain.
     `move.elsewhere` is the number of instances that the plan expects on other agents.
     """
     if (workload := current.get(move.app)) is None:

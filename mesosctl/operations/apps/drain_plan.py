@@ -56,8 +56,9 @@ class Moves:
     Their tasks are killed, and each framework decides for itself whether to replace its tasks.
     """
     runs: tuple[ActiveRun, ...] = ()
-    """The jobs that are running on the agent. Jobs cannot move, so the drain waits for them, and kills them on
-    timeout.
+    """The jobs that are running on the agent.
+
+    Jobs cannot move, so the drain waits for them, and kills them on timeout.
     """
 
     @property
@@ -66,7 +67,7 @@ class Moves:
         return {move.app for move in self.moves if move.killed} | set(self.others)
 
     def check_against(self, confirmed: Moves, host: str, fix: str) -> None:
-        """Raise MesosctlError if this plan kills tasks of an app or framework that the confirmed plan did not list."""
+        """Raise MesosctlError if this plan kills tasks of more apps or frameworks than the confirmed plan announced."""
         if newly_killed := sorted(self.killed - confirmed.killed):
             what = f"the plan has changed: tasks of {', '.join(newly_killed)} would be killed too; nothing was killed"
             raise MesosctlError(what, where=host, fix=fix)
@@ -84,12 +85,14 @@ def plan_moves(
 ) -> tuple[Move, ...]:
     """Return a `Move` for each app and pod on `agent`, or on the agents in `together_with`, which are drained too.
 
-    `original` has the original instance counts of the apps that an interrupted drain has scaled up.
+    `agents` are all agents of the cluster. `original` has the original instance counts of the apps that an interrupted
+    drain has scaled up.
 
-    If no other agent has room for a task, the drain waits if `waits_for_room` is true, and otherwise kills the task.
+    `waits_for_room` applies when no other agent has room for a task. If it is true, the drain waits for room. Otherwise
+    the task is killed.
 
-    `silent` lists the inventory's other hosts whose agents are down. These agents may come back. So if no other agent
-    is available, the drain waits for them in the same way as it waits for room.
+    `silent` lists the inventory's other hosts whose agents are down. If all other agents are down, `waits_for_room`
+    also makes the drain wait for one of them to come back.
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
@@ -100,6 +103,7 @@ def plan_moves(
         if not (leaving_instances := [instance for node in leaving.values() for instance in workload.on(node)]):
             continue
 
+        # `workload.wanted` is the instance count that Marathon is currently set to run.
         instance_count = original.get(workload.id, workload.wanted)
         staying_count = len(workload.active) - len(leaving_instances)
         if workload.is_resident:
@@ -107,6 +111,7 @@ def plan_moves(
             # a replacement, even if the app has more instances than it should.
             needed_replacements = len(leaving_instances)
         else:
+            # Replace only as many leaving instances as the app needs to reach its instance count.
             needed_replacements = max(0, min(len(leaving_instances), instance_count - staying_count))
 
         occupied_agents = [node for instance in workload.active for node in agents if instance.is_on(node)]
@@ -173,6 +178,7 @@ def _place_replacements(
                 wait_reason,
             )
 
+        # Prefer the agent that lacks the fewest kinds of resources, ideally none.
         chosen = min(allowed, key=lambda agent: len(list_lacking_resources(resources, free[agent.id])))
         if short_of := list_lacking_resources(resources, free[chosen.id]):
             wait_reason = wait_reason or f"no other agent has enough free {' and '.join(short_of)}"

@@ -90,7 +90,7 @@ class ReleaseHasFailed:
 
     text: str
     id: str = ""
-    """The app or pod that caused the failure, if a single one did."""
+    """The app or pod that caused the failure, or "" if no single app or pod is to blame."""
     reason: str = ""
 
 
@@ -128,6 +128,8 @@ class AppReport:
     @property
     def works(self) -> bool:
         """Whether the app is known to run, and to be served at every URL that its definition asks for."""
+        # `access.unconfirmed` has the URLs that could not be confirmed to work, and `access.unserved` those that are
+        # known not to be served.
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
         lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
         return not (self.doubts or self.access.unserved or is_unconfirmed or lacks_certificate)

@@ -99,5 +99,6 @@ def _make_ssh_opener(
 
     flags = agent_flags(resolve_cluster(cluster), host)
     socket = flags.get("docker_socket", "/var/run/docker.sock")
+    # The command line that runs the Docker client on the host, with the same program and socket that the agent uses.
     docker = ["env", f"PATH={PATH}", flags.get("docker", "docker"), "--host", f"unix://{socket}"]
     return lambda: DockerSession(SshTransport(cluster), host, f"mesos-{container['value']}", docker=docker)

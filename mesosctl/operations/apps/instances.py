@@ -25,7 +25,7 @@ class KillPlan(AppsPlan):
 
 @dataclass(frozen=True, kw_only=True)
 class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
-    """Kills one instance of an app or a pod, and follows the app until it is ready again."""
+    """Kills one instance of an app or a pod, and waits until the app is ready again."""
 
     name: str
     instance: str
@@ -44,8 +44,8 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,), instance = plan.changes, plan.instance
-        # An app with zero instances normally gets a warning in the final report. Listing the app in
-        # `zero_instance_apps` suppresses that warning.
+        # The tracker shows the progress, and builds the final report. That report normally warns about an app with zero
+        # instances. Listing the app in `zero_instance_apps` suppresses the warning.
         tracker = DeploymentTracker(connection, emit, self.options, zero_instance_apps=[change.id])
         specs.kill(connection.marathon, change.id, instance)
         title = f"kill {instance.task} on {instance.host}"
@@ -55,9 +55,10 @@ class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
 
 
 def _warn_of_kill(spec: Spec, instance: Instance) -> tuple[str, ...]:
-    """Return a warning if the instance is unreachable, because it may keep running alongside its replacement.
+    """Return a warning if the instance is unreachable.
 
-    An app with persistent volumes needs no warning, because its replacement can only start on the same agent.
+    The kill cannot reach such an instance, so the instance may keep running alongside its replacement. An app with
+    persistent volumes needs no warning, because its replacement can only start on the same agent.
     """
     if instance.state != "TASK_UNREACHABLE" or specs.has_volumes(spec):
         return ()
