@@ -61,10 +61,10 @@ def _read_holdings_from_facts(host: str, facts: Facts, error: MesosctlError | No
     def make_volume(path: str, *, trashed: bool) -> StoredVolume:
         name = PurePosixPath(path).name
         # A path reveals only the name of the volume or trash entry, so the other fields stay empty.
-        unknown = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)
+        bare_volume = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)
         if trashed:
-            return replace(unknown, entry=name)
-        return replace(unknown, app=app_of_volume(name), id=name)
+            return replace(bare_volume, entry=name)
+        return replace(bare_volume, app=app_of_volume(name), id=name)
 
     return Holdings(
         host,

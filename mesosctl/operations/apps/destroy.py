@@ -49,20 +49,24 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
         """Look up what would be destroyed and which volumes would be lost, and have Marathon check the removal."""
         ids = tuple(dict.fromkeys(map(absolute, self.names)))
         targets = tuple(DestroyTarget(id=id, contents=self._fetch_contents(connection, id)) for id in ids)
-        doomed = {spec["id"]: spec for target in targets for spec in target.contents}
+        specs_to_destroy = {spec["id"]: spec for target in targets for spec in target.contents}
         groups = ids if self.are_groups else ()
         plan = DestroyPlan(
             targets=targets,
             groups=groups,
-            changes=tuple(SpecChange(id=id, kind=ChangeKind.DESTROY, before=spec) for id, spec in doomed.items()),
-            losses=find_losses(connection, doomed.values(), groups),
-            question=f"Destroy {', '.join(doomed or ids)}?",
+            changes=tuple(
+                SpecChange(id=id, kind=ChangeKind.DESTROY, before=spec) for id, spec in specs_to_destroy.items()
+            ),
+            losses=find_losses(connection, specs_to_destroy.values(), groups),
+            question=f"Destroy {', '.join(specs_to_destroy or ids)}?",
         )
 
         # Marathon refuses to destroy an app that a deployment has locked, unless the request is forced. Force it even
         # without `--force` if the deployment is only trying to start the app for the first time. Forcing cancels the
         # whole deployment, so this is done only if all apps of that deployment are being destroyed (`among`).
-        force = self.force or are_locked_only_by_first_start(connection.marathon, doomed, among=doomed)
+        force = self.force or are_locked_only_by_first_start(
+            connection.marathon, specs_to_destroy, among=specs_to_destroy
+        )
 
         # Ask Marathon for a dry run of the removal, and add its result (the "verdict") to the plan.
         return add_verdict(plan, connection, Change(removals=ids, force=force), command="app destroy")
@@ -70,10 +74,10 @@ class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
     def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         """Destroy the targets one after another, and follow each deployment."""
         marathon, tracker = connection.marathon, DeploymentTracker(connection, emit, self.options)
-        doomed = [change.id for change in plan.changes]
+        ids_to_destroy = [change.id for change in plan.changes]
         for target in plan.targets:
             ids = [spec["id"] for spec in target.contents]
-            force = self.force or are_locked_only_by_first_start(marathon, ids, among=doomed)
+            force = self.force or are_locked_only_by_first_start(marathon, ids, among=ids_to_destroy)
             if self.are_groups:
                 deployment = marathon.destroy_group(target.id, force=force)
             else:
