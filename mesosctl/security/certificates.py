@@ -4,8 +4,8 @@ This module makes the cluster's certificate authority (CA), the hosts' certifica
 It writes no files: `vault.py` stores the results.
 
 An `Identity` is a certificate with its private key, both as PEM. A `HostCertificate` is a host's `Identity` together
-with the certificate's names and expiry time (`until`). `Certified.keystore` is left empty here. For a host with
-Marathon, the caller fills it in with `create_keystore`.
+with the certificate's names, its expiry time (`until`) and a `keystore`. The functions here leave `keystore` empty. For
+a host with Marathon, the caller fills it in with the result of `create_keystore`.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ def issue_certificate(
 ) -> HostCertificate:
     """Create a key and a certificate for a host with these names and addresses, signed by `ca`.
 
-    The first name becomes the subject. With `as_client`, the certificate also identifies the host as a TLS client.
-    ZooKeeper servers need such a certificate to connect to each other.
+    The first name becomes the subject. The certificate is always valid for a TLS server. With `as_client`, it is also
+    valid for a TLS client, which ZooKeeper servers need in order to connect to each other.
     """
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
@@ -124,7 +124,7 @@ def are_same_names(names: tuple[str, ...], other_names: tuple[str, ...]) -> bool
 
 
 def identifies_clients(certificate: str) -> bool:
-    """Return whether a certificate that mesosctl has issued is also valid for TLS clients (`as_client`)."""
+    """Return whether a certificate is valid for a TLS client, because `issue_certificate` made it with `as_client`."""
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
@@ -133,7 +133,10 @@ def identifies_clients(certificate: str) -> bool:
 
 
 def create_keystore(identity: Identity, authorities: str, password: str) -> str:
-    """Return a PKCS #12 keystore, in base64, with a host's certificate, its key, and the trusted CAs."""
+    """Return a PKCS #12 keystore, in base64, with a host's certificate, its key, and the trusted CAs.
+
+    `authorities` has the certificates of those CAs, as PEM.
+    """
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.serialization import pkcs12

@@ -1,11 +1,12 @@
-"""Copies the certificates that are already installed on a secured cluster's hosts into the vault.
+"""Copies the certificates that are already installed ("held") on a secured cluster's hosts into the vault.
 
-The "vault" is this machine's copy of the cluster's certificates and passwords. It can be out of date, because another
-operator may have issued or renewed a host's certificate from another machine. So the files that were read from a host
-(a `InstalledCertificates`) are verified, and then take precedence over the vault.
+The "vault" is the local copy of the cluster's certificates and passwords, on the machine that runs mesosctl. The vault
+can be out of date, because another operator may have issued or renewed a host's certificate from another machine. So
+a valid certificate that is found on a host takes precedence over the vault.
 
 An `Identity` is a certificate with its private key. A `HostCertificate` adds the certificate's names, its expiry time
-(`until`) and Marathon's keystore. `Vault.hosts` stores each `HostCertificate` under a name, the "holder":
+(`until`) and Marathon's keystore. `Vault.hosts` stores each `HostCertificate` under a name, which is called its
+"holder":
 
 - `HOST` for a server, which is a host with ZooKeeper, a master or Marathon;
 - `agent@HOST` (from `agent_principal`) for a host that is only an agent;
@@ -31,9 +32,10 @@ from mesosctl.security import certificates
 
 
 def adopt_held_certificates(vault: Vault, held: Mapping[str, InstalledCertificates]) -> Vault:
-    """Return the vault, with the valid certificates that the hosts have installed in place of the stored ones.
+    """Return the vault, updated with the valid certificates that are installed on the hosts.
 
-    `held` maps each host's name to its files. Revoked certificates are dropped, whether they are stored or installed.
+    `held` maps each host's name to the certificate files that were read from that host. Revoked certificates are
+    dropped, whether they come from the vault or from a host.
     """
     revoked_fingerprints = {entry for revocation in vault.revoked for entry in revocation.certificates}
     hosts = {
@@ -43,7 +45,8 @@ def adopt_held_certificates(vault: Vault, held: Mapping[str, InstalledCertificat
     }
 
     for host, files in held.items():
-        # An interrupted renewal leaves a host with two certificates. Sort them so that the later expiry time wins.
+        # An interrupted renewal leaves a host with two certificates. Sort them by expiry time, so that the certificate
+        # that expires later is stored last and wins.
         for holder, certified in sorted(_find_valid_certificates(vault, host, files), key=lambda item: item[1].until):
             if fingerprint(certified.identity.certificate) not in revoked_fingerprints:
                 hosts[holder] = _adopt_keystore(vault, certified, files.keystore)
@@ -67,11 +70,8 @@ def _find_valid_certificates(
 ) -> Iterator[tuple[str, HostCertificate]]:
     """Yield the holder and the certificate for each valid certificate among a host's files.
 
-    The host's own certificate is valid if the vault has it already, or if it passes `_verify_certificate`. Only servers
-    get certificates that can identify a TLS client, so that property tells whether the holder is `HOST` or
-    `agent@HOST`.
-
-    The ingress's certificate is yielded only if it is new to the vault.
+    The host's own certificate is valid if it is in the vault already, or if it passes `_verify_certificate`. The
+    certificate of the ingress proxy is yielded only if it passes `_verify_certificate` and is not in the vault yet.
     """
     # `files.own` has the certificate and key of each of the host's services. All services have the same certificate,
     # unless a renewal was interrupted.
@@ -79,6 +79,7 @@ def _find_valid_certificates(
         if known_holders := [name for name in (host, agent_principal(host)) if _is_in_vault(vault, name, identity)]:
             yield known_holders[0], vault.hosts[known_holders[0]]
         elif certified := _verify_certificate(vault, host, identity):
+            # Only a server's certificate is also valid for a TLS client. This tells the two kinds of holder apart.
             is_for_server = certificates.identifies_clients(identity.certificate)
             holder = host if is_for_server else agent_principal(host)
             yield holder, certified
@@ -99,12 +100,12 @@ def _is_in_vault(vault: Vault, holder: str, identity: Identity) -> bool:
 def _verify_certificate(vault: Vault, host: str, identity: Identity) -> HostCertificate | None:
     """Return the certificate if an accepted CA has issued it for this host, and otherwise None.
 
-    While one CA replaces another, the vault has several CAs, each in its own "generation". The CA of the first
-    generation is in use.
+    While one CA replaces another, the vault has several CAs, each in an entry of `vault.generations`. The first entry
+    has the CA that is in use.
 
     Normally only the CA in use and the newest CA are accepted. A certificate from a former CA is rejected, so that the
-    host gets a new certificate. But this machine may lack the private key of the CA in use, and then cannot issue a new
-    certificate from that CA. In that case, all the vault's CAs (`vault.trusted`) are accepted.
+    host gets a new certificate. But if this machine lacks the private key of the CA in use, that CA cannot issue the
+    replacement. In that case, all the vault's CAs (`vault.trusted`) are accepted.
     """
     ca_in_use = vault.generations[0].authority
     issuers = ca_in_use.certificate + vault.newest.authority.certificate if ca_in_use.key else vault.trusted
@@ -116,10 +117,12 @@ def _verify_certificate(vault: Vault, host: str, identity: Identity) -> HostCert
 
 
 def _adopt_keystore(vault: Vault, certified: HostCertificate, keystore: str) -> HostCertificate:
-    """Return the certificate with the Marathon keystore that is on the host, if that keystore has the right content.
+    """Return `certified` with the Marathon keystore that was found on the host, if that keystore has the right content.
 
-    Generating the keystore again would give different bytes, because of its random salt. Installing those would restart
-    Marathon needlessly. `vault.keystore` is the password of the keystores.
+    Otherwise return `certified` unchanged. Reusing the keystore avoids a needless restart of Marathon: a newly
+    generated keystore would have a different random salt, and so would count as a changed file.
+
+    `vault.keystore` is not a keystore, but the password of all keystores.
     """
     if keystore in ("", certified.keystore):
         return certified

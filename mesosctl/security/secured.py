@@ -1,8 +1,11 @@
 """Implements `secure: true` by turning on authentication, TLS and ZooKeeper's credentials in a cluster's settings.
 
 The passwords and certificates come from the "vault", a file with the secrets that mesosctl has generated for the
-cluster. Explicit settings of the inventory are kept, and win over the generated ones. For example, the inventory can
-add credentials and access control lists, give ZooKeeper other credentials, or override a flag.
+cluster. Settings that the user has written in the inventory (the cluster's YAML file) take precedence over the
+generated settings. For example, the user can add credentials and access control lists, give ZooKeeper other
+credentials, or override a flag.
+
+The imported constants `OPERATOR`, `AGENT` and `MARATHON` are the user names of the three generated accounts.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
     """Return the cluster with the TLS and authentication settings that follow from the vault's secrets.
 
-    If a vault was applied to the cluster before, its secrets are replaced.
+    If this function has been applied to the cluster before, the settings from the earlier vault are replaced.
 
     `cluster.moving` is true while a running cluster is being switched to TLS and passwords. Marathon's settings are
     left unchanged during that switch.
@@ -45,14 +48,16 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
         marathon=declared_authentication.marathon or MARATHON,
     )
 
-    # The vault keeps its secrets in "generations", and each generation has a password for ZooKeeper. During a rotation
-    # there are two generations. The first is in use, so its password becomes the main login.
+    # `vault.generations` normally has one set of secrets. While the secrets are being rotated, it has both the old and
+    # the new set, and the set in use comes first. So the first ZooKeeper password becomes the main login, and any other
+    # password must merely keep working.
     passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
     login, *other_logins = (Credentials(ZOOKEEPER_USER, Secret(vault_reference, password)) for password in passwords)
     zookeeper = cluster.zookeeper
     if not zookeeper.credentials:
         zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(other_logins))
 
+    # Give each host with a master, an agent or Marathon its certificate and key, if the vault has them.
     hosts = tuple(
         replace(host, certificate=certified.identity.certificate, key=Secret(vault_reference, certified.identity.key))
         if host.roles & MESOS_ROLES and (certified := vault.find_certificate(host.name))
@@ -77,8 +82,8 @@ def apply_vault(cluster: AnyCluster, vault: Vault) -> AnyCluster:
 def _remove_vault_settings(cluster: AnyCluster, vault_reference: str) -> AnyCluster:
     """Return the cluster without the credentials, certificates and flags that an earlier `apply_vault` has added.
 
-    If these settings stayed, they would be mistaken for explicit settings of the inventory, and would win over the new
-    vault. A secret counts as added if its reference is `vault_reference`.
+    If these settings stayed, they would be mistaken for the user's own settings, and would take precedence over the new
+    vault. The added secrets are recognized by their reference, which is `vault_reference`.
     """
     authentication, zookeeper = cluster.mesos.authentication, cluster.zookeeper
     if not (cluster.vault and authentication):

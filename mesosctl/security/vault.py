@@ -2,14 +2,14 @@
 
 The vault is a JSON file on the machine that runs mesosctl. `model/vault.py` defines its classes.
 
-A "generation" is a certificate authority (CA) with a set of passwords. The hosts use the vault's first generation, and
-accept all its generations. A rotation has three steps: add a new generation, move the new generation to the front, and
-remove the old generation. The hosts are updated after each step, so that any two programs can always authenticate
-each other.
+A "generation" is a certificate authority (CA) with a set of passwords. Its field `made` is its creation time. The hosts
+authenticate themselves with the vault's first generation, but accept the secrets of every generation. A rotation has
+three steps: add a new generation, move the new generation to the front, and remove the old generation. The hosts are
+updated after each step, so that any two programs can always authenticate each other.
 
 `Vault.hosts` has the hosts' certificates. Each is a `HostCertificate`: the certificate with its private key
-(`identity`), its names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, its
-"holder":
+(`identity`), its names, its expiry time (`until`), and Marathon's keystore. A certificate is stored under a name, which
+is called its "holder":
 
 - `HOST` for a "server", which is a host with ZooKeeper, a master or Marathon. Servers also get secrets that are valid
   in the whole cluster.
@@ -18,6 +18,7 @@ each other.
 
 `Vault.issued` lists the fingerprint and the holder of each issued certificate, including certificates that other
 operators issued from their machines. That list is enough to revoke a certificate that is missing from `Vault.hosts`.
+`Vault.keystore` is the password of Marathon's keystores.
 """
 
 from __future__ import annotations
@@ -124,8 +125,8 @@ def format_for_masters(vault: Vault) -> str:
 
     The copy has the passwords and the CAs' certificates, but no private keys and nothing about individual hosts.
 
-    The agents' passwords are derived from a generation's "seed", and the seed is normally derived from the CA's private
-    key. The copy lacks that key, so it stores the seed among the passwords.
+    The agents' passwords are computed from a secret "seed", and the seed is normally computed from the CA's private
+    key. Because the copy lacks that key, each generation's seed is added to its passwords.
     """
     generations = tuple(
         replace(
@@ -153,7 +154,8 @@ class NeededCertificate(NamedTuple):
     def belongs_on_host(self) -> bool:
         """Whether the certificate must be copied to the host.
 
-        This is false in only one case: the certificate is for the ingress, and the host cannot run an ingress.
+        This is false in only one case: the certificate is for the ingress, but the host's operating system cannot run
+        an ingress.
         """
         return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
 
@@ -174,8 +176,8 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
         return NeededCertificate(host, holder, tuple(dict.fromkeys((*host.names_in_cluster, *extra_names))))
 
     for host in cluster.hosts:
-        # The extra names, such as localhost, are only for servers. An agent's certificate must not share any name with
-        # a server's certificate.
+        # Only servers get the extra names, such as localhost, because an agent's certificate must not share any name
+        # with a server's certificate.
         if _gets_agent_certificate(cluster, host):
             yield make_need(host, agent_principal(host.name))
         elif host.roles & ROLES_WITH_CERTIFICATE:
@@ -189,11 +191,13 @@ def list_needed_certificates(cluster: DeclaredCluster, domains: tuple[str, ...])
 
 
 def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: tuple[str, ...] = ()) -> Vault:
-    """Return the vault with a new certificate for each certificate that is missing, has wrong names or expires soon.
+    """Return the vault with all the certificates that the cluster's hosts need.
 
-    If `vault` is None, a CA and passwords are generated first. Certificates are issued only if this machine has the
-    CA's key. The certificates of hosts that have left the cluster are revoked. `domains` are the domain names that the
-    ingress serves.
+    If `vault` is None, a CA and passwords are generated first. A new certificate is issued if the current certificate
+    is missing, has wrong names or expires soon. That is only possible if this machine has the CA's key. The
+    certificates of hosts that have left the cluster are revoked.
+
+    `domains` are the domain names that the ingress serves.
     """
     now = datetime.now(UTC)
     if not vault:
@@ -211,9 +215,9 @@ def add_missing_secrets(vault: Vault | None, cluster: DeclaredCluster, domains: 
     departed = [name for name in known_holders if name not in needs and agent_principal(name) not in needs]
     revoked = (*vault.revoked, *(make_revocation(vault, name) for name in departed))
 
-    # If an agent has become a server, move its entries in `issued` from `agent@HOST` to `HOST`. Otherwise the vault
-    # would know the host under both holders. That is the mark of the opposite change: a server that has become an
-    # agent, and still knows the servers' secrets.
+    # If an agent has become a server, move its entries in `issued` from `agent@HOST` to `HOST`. A host must have both
+    # holders only after the opposite change, from server to agent. Other code concludes from the two holders that an
+    # agent still knows the servers' secrets.
     promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
     issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
     return replace(vault, hosts=certificate_by_holder, revoked=revoked, issued=drop_revoked(issued, revoked))
@@ -251,9 +255,9 @@ def rename_holders(vault: Vault, names: Mapping[str, str]) -> Vault:
 def make_revocation(vault: Vault, host: str) -> Revocation:
     """Return the revocation for a host that leaves the cluster. `host` may also be the holder `ingress@HOST`.
 
-    The revocation lists all certificates that the host may have. Its field `exposed` records which cluster-wide secrets
-    the host may know. For a server, `exposed` is the creation time of the newest generation. For any other host, it is
-    0.
+    The revocation lists all certificates that the host may have. A server also knows cluster-wide secrets, up to the
+    newest generation. So for a server, the field `exposed` is set to that generation's creation time. For any other
+    host, `exposed` is 0.
     """
     holders = (host, agent_principal(host))
     fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
@@ -265,12 +269,12 @@ def make_revocation(vault: Vault, host: str) -> Revocation:
 def _gets_agent_certificate(cluster: DeclaredCluster, host: Host) -> bool:
     """Return whether a host gets an agent's certificate instead of a server's certificate.
 
-    Only a server's certificate can identify a TLS client. So even a plain agent gets a server's certificate in two
-    cases: a flag requires client certificates, or the cluster runs Apache Mesos instead of mesosctl's own runtime.
-    Apache Mesos presents its certificate in outgoing connections too.
+    Only a server's certificate is also valid for a TLS client. An agent needs that ability in two cases, and then gets
+    a server's certificate. One is that a flag requires client certificates. The other is that the cluster runs Apache
+    Mesos instead of mesosctl's own runtime, because Apache Mesos presents its certificate in outgoing connections too.
     """
-    # A host without Mesos, ZooKeeper or Marathon needs a certificate only if its Prometheus node exporter uses TLS. An
-    # agent's certificate is enough for that.
+    # A host without Mesos, ZooKeeper or Marathon needs a certificate only if its Prometheus node exporter uses TLS
+    # (`protect_monitoring`). An agent's certificate is enough for that.
     if host.roles and not host.roles & ROLES_WITH_CERTIFICATE:
         return cluster.hardening.protect_monitoring
 
@@ -281,10 +285,11 @@ def _gets_agent_certificate(cluster: DeclaredCluster, host: Host) -> bool:
 
 
 def _provide_certificates(vault: Vault, need: NeededCertificate, now: datetime) -> dict[str, HostCertificate]:
-    """Return the entries of `Vault.hosts` for one needed certificate, issuing or renewing it if necessary.
+    """Return the entries of `Vault.hosts` for one needed certificate. Issue or renew the certificate if necessary.
 
-    A Marathon host also gets a keystore. An agent that used to be a server keeps its server certificate too. The result
-    is empty if the host has no certificate and this machine cannot issue one.
+    The entry for a Marathon host includes a keystore. For an agent that used to be a server, the result also keeps the
+    entry with the old server certificate. The result is empty if the host has no certificate and this machine cannot
+    issue one.
     """
     name = need.host.name
     was_server = need.holder == agent_principal(name) and name in vault.hosts
@@ -337,8 +342,8 @@ def advance_rotation(cluster: DeclaredCluster) -> Vault:
         if not stored:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
 
-        # Each step empties `hosts`. The next run fills it again: it takes over the certificates that are installed on
-        # the hosts if they are still acceptable, and otherwise issues new certificates.
+        # Each step empties `hosts`. The next mesosctl operation fills `hosts` again with the certificates that are
+        # installed on the hosts, and issues new certificates where the installed ones are no longer acceptable.
         in_use, *others = stored.generations
         newest = stored.newest
         if not others:
@@ -388,10 +393,10 @@ def finish_rotation(cluster: DeclaredCluster) -> None:
 
 
 def store_vault(cluster: DeclaredCluster) -> None:
-    """Store the cluster's vault. This must happen before any host gets its secrets.
+    """Save the cluster's vault to its file. This must happen before any host receives a secret from the vault.
 
-    Raises RefusedError if another run has created or rotated the stored vault meanwhile. Raises MesosctlError if the
-    vault's file cannot be read or written.
+    Raises RefusedError if another mesosctl process has created or rotated the stored vault meanwhile. Raises
+    MesosctlError if the file cannot be read or written.
     """
     if not cluster.vault:
         return

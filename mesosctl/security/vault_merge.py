@@ -33,12 +33,12 @@ class RotationStep(IntEnum):
 
 
 def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
-    """Return the vault that is further along in its rotations, plus the CA keys that only the other vault has.
+    """Return the more recent of the two vaults, completed with the private CA keys that only the other vault has.
 
-    If both vaults are at the same step, their host certificates and revocations are merged too.
+    A vault is more recent if it results from the other vault by one or more rotation steps. If both vaults are at the
+    same step, their host certificates and revocations are merged.
 
-    It may be that neither vault results from the other by rotations. In that case, `may_replace` lets `theirs` win.
-    Without `may_replace`, RefusedError is raised.
+    If neither vault results from the other, RefusedError is raised. With `may_replace`, `theirs` wins instead.
     """
     if ours.trusted == theirs.trusted:
         return _fill_in_ca_keys(donor=theirs, vault=_merge_host_certificates(ours, theirs))
@@ -47,7 +47,7 @@ def merge_vaults(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     if _descends_from(theirs, ours) or may_replace:
         return _fill_in_ca_keys(donor=ours, vault=theirs)
 
-    # `made` is the date and time at which a CA was created.
+    # For the message, find the date and time (`made`) at which each vault's newest CA was created.
     here, there = (parse_authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
@@ -63,7 +63,7 @@ def are_related(vault: Vault, other: Vault) -> bool:
 
 
 def is_at_least_as_new(vault: Vault, other: Vault) -> bool:
-    """Return whether `vault` is at the same rotation step as `other`, or at a later one."""
+    """Return whether `vault` is at the same rotation step as `other`, or results from `other` by further steps."""
     return vault.trusted == other.trusted or _descends_from(vault, other)
 
 
@@ -111,12 +111,16 @@ def _merge_host_certificates(ours: Vault, theirs: Vault) -> Vault:
 
     # `issued` lists the fingerprints of issued certificates, so that these certificates can be revoked later.
     issued = drop_revoked({*ours.issued, *theirs.issued}, revoked)
+    # `rotating` stays set until all hosts have dropped the old generation. If either copy knows that this has happened,
+    # the rotation is over.
     return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked, issued=issued)
 
 
 def _descends_from(later: Vault, earlier: Vault) -> bool:
     """Return whether `later` results from `earlier` by one or more rotation steps."""
     [earlier_authority] = parse_authorities(earlier.newest.authority.certificate)
+    # If both vaults rotate to the same generation, compare their steps. Otherwise `later` must know the newest CA of
+    # `earlier`, either as a current or as a retired CA.
     if later.newest.authority.certificate == earlier.newest.authority.certificate:
         return _get_rotation_step(later) > _get_rotation_step(earlier)
     return earlier_authority in later.authorities or earlier_authority.fingerprint in later.retired

@@ -43,12 +43,12 @@ class KeyOptions(TypedDict, total=False):
     common: bool
     """Whether most operators need the key."""
     name: str
-    """The name of the key, if it differs from the field's name. A field cannot be named after a Python keyword."""
+    """The name of the key, if it differs from the field's name. This is needed if the key is a Python keyword."""
     key_default: Any
-    """The default that the inventory's documentation shows, if that differs from the field's default.
+    """The default of the key, as the inventory's documentation shows it, if that differs from the field's default.
 
-    Use this option if the field's value is computed when the inventory is loaded. It can be a word such as `auto`, or
-    `REQUIRED`, or None. None means that the key may be left out or be `null`.
+    Use this option if the field's real default is computed when the inventory is loaded. `key_default` can be a word
+    such as `auto`. It can also be `REQUIRED`, or None for a key that may be left out or be `null`.
     """
 
 
@@ -58,8 +58,8 @@ def setting(default: Value, kind: Kind, doc: str, **options: Unpack[KeyOptions])
     `kind` reads and checks the value. `doc` describes the key to operators, in the reference page and in their text
     editors.
 
-    As with `dataclasses.field`, the annotated return type is the default's type. This makes mypy check the default
-    against the field's type.
+    The signature pretends that this function returns the default value, as the signature of `dataclasses.field` does.
+    This makes mypy check the default against the field's type.
     """
     metadata = inventory_key(kind, doc, **options)
     if isinstance(default, Mapping):

@@ -1,15 +1,15 @@
 """Validates the values that an inventory gives to flags of mesos-master and mesos-agent.
 
 A master or agent does not start if a flag has an invalid value. All hosts get the same flags, so one typing error could
-stop them all. That is why the values are checked as early as when the inventory is read.
+stop them all. That is why the values are already checked when the inventory (the cluster's YAML file) is read.
 
-The *catalogues* are the files `*-flags.txt` next to this module. They list each program's flags. Unless a flag takes
-free text, its name is followed by its type: `boolean`, `duration`, `integer`, `number`, `size`, `rate`, `percentage`,
-or the allowed words with `|` between them. The syntax of the values follows Apache Mesos (see 3rdparty/stout and
-docs/configuration in its source). Any value may also be `file:///path`, which makes the program read the real value
-from that file.
+The *catalogues* are the files `*-flags.txt` next to this module. Each line has a flag's name and its type: `boolean`,
+`duration`, `integer`, `number`, `size`, `rate`, `percentage`, or the allowed words with `|` between them. A flag that
+takes free text has no type. The syntax of the values follows Apache Mesos (see 3rdparty/stout and docs/configuration in
+its source). Any value may also be `file:///path`, which makes the program read the real value from that file.
 
-The module also knows Marathon's flags, and finds flags that mesosctl's own master, agent and Marathon do not implement.
+mesosctl also has its own implementations of the master, the agent and Marathon. This module lists the flags of that
+Marathon, and finds the flags that these three programs do not implement.
 """
 
 from __future__ import annotations
@@ -83,7 +83,8 @@ KINDS: Mapping[str, ScalarKind] = {
 }
 """The validator for each type name in the catalogues.
 
-A validator is called a "kind". It raises `Wrong` for an invalid value.
+A validator is called a "kind", and raises `Wrong` for an invalid value. `Text(description, pattern)` is a validator
+that accepts the texts that match a regular expression.
 """
 DURATION = KINDS["duration"]
 SIZE = KINDS["size"]
@@ -115,7 +116,7 @@ ISOLATORS = frozenset(
 
 
 CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
-"""The flags that Clusterd, a fork of Apache Mesos, adds to master and agent. Each maps to its type name or ""."""
+"""The flags that Clusterd, a fork of Apache Mesos, adds to master and agent, with their types ("" for free text)."""
 
 
 @cache
@@ -134,12 +135,13 @@ def load_marathon_flags() -> frozenset[str]:
 def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
     """Yield the flags in `flags` that mesosctl's own `master`, `agent` or `marathon` accepts but does not implement.
 
-    Each result has three parts: the flag's name, a description of the unsupported flag or value for use in a message,
-    and the reason. A flag that is set to its default is not reported.
+    Each result has three parts: the flag's name, the words that name the unsupported flag or value in a message, and
+    the reason. A flag that is set to its default is not reported.
 
     The file `unsupported-flags.txt` is generated from the flag declarations of those programs. Its columns are the
     program, the flag, an item, the default, and the reason. If the item is empty, the whole flag is unsupported.
-    Otherwise the flag takes a comma-separated list, and only that item of the list is unsupported.
+    Otherwise the flag takes a comma-separated list, and only that item is unsupported, such as `appc/runtime` in the
+    flag `isolation`.
     """
     if not flags:
         return

@@ -1,14 +1,15 @@
-"""Validates the names in an inventory's free-form mappings of flags, for Mesos, Marathon and ZooKeeper.
+"""Validates the names of the extra flags that an inventory passes to Mesos, Marathon and ZooKeeper.
 
-Some flags are *owned* by another part of the inventory, and must not appear in such a mapping. For example, the
-master's flag `port` is set by the key `mesos.master.port`. The tables `OWNED_…` map each owned flag to what the error
-message recommends instead. A parser refuses a name by raising `Wrong(message, suggestion, expected)`.
+The inventory is the cluster's YAML file. It lists extra flags in mappings such as `mesos.master.flags`. Some flags must
+not appear there, because another key of the inventory sets ("owns") them. For example, the master's flag `port` is set
+by the key `mesos.master.port`. The tables `OWNED_…` map each owned flag to what the error message recommends instead. A
+parser refuses a name by raising `Wrong(message, suggestion, expected)`.
 
 Mesos gets its flags as `MESOS_*` environment variables, and silently ignores an unknown variable. So a misspelled name
-must be found here. `load_mesos_flags` returns the known names: all flags of Apache Mesos from 1.11 to its main branch
-(including flags that need a build option), the flags of its fork Clusterd, and `jsonp`, which only mesosctl's own
-master and agent have. They are listed in `mesos-master-flags.txt`, `mesos-agent-flags.txt` and `flag_values.py`, which
-also validates the flags' values.
+must be found here. `load_mesos_flags` returns the known names. They are all flags of Apache Mesos from 1.11 to its main
+branch (including flags that need a build option), and the flags of its fork Clusterd. They also include `jsonp`, which
+only mesosctl's own master and agent have. The names come from `mesos-master-flags.txt`, `mesos-agent-flags.txt` and
+`flag_values.py`. The flags' values are validated in `flag_values.py`.
 """
 
 from __future__ import annotations
@@ -129,8 +130,8 @@ class OwnedName(Text):
 
         if name.startswith("--"):
             raise Wrong("write flags without dashes", name.lstrip("-"))
-        # Only ZooKeeper's table has `clientPort`. The `server.N` lines of zoo.cfg are generated, so they are refused
-        # too.
+        # mesosctl generates the `server.N` lines of zoo.cfg, so ZooKeeper's settings must not include them. This parser
+        # is for ZooKeeper if its table is `OWNED_ZOOKEEPER`, the only table with `clientPort`.
         is_zookeeper_setting = "clientPort" in self.owned
         if is_zookeeper_setting and re.fullmatch(r"server\.[0-9]+", name):
             raise Wrong(f"`{text}` is derived from the hosts", expected="the role zookeeper and a zookeeper_id")
@@ -140,7 +141,10 @@ class OwnedName(Text):
 
 
 class MesosFlag(OwnedName):
-    """Parses the name of a flag of mesos-master or mesos-agent. `MESOS_NAME` and `LIBPROCESS_NAME` work too."""
+    """Parses the name of a flag of mesos-master or mesos-agent.
+
+    The flag may also be written as an environment variable, such as `MESOS_HOSTNAME` or `LIBPROCESS_IP`.
+    """
 
     def __init__(self, program: str, owned: Mapping[str, str]) -> None:
         super().__init__(f"a flag of mesos-{program}", pattern="", owned=owned, prefix="MESOS_")

@@ -1,16 +1,15 @@
 """Parsers for the formats of values in an inventory: names, addresses, paths, URLs, host keys and Mesos resources.
 
-Each `parse_…` function returns the value, normalised if there is more than one way to write it. For invalid text it
-raises `Wrong(message, suggestion, expected)`. All three arguments are optional. After a bare `raise Wrong`, the user is
-simply told what a valid value looks like.
+The inventory is the YAML file that describes a cluster. Each `parse_…` function returns the value, normalised if there
+is more than one way to write it. For invalid text it raises `Wrong(message, suggestion, expected)`. All three arguments
+are optional. After a bare `raise Wrong`, the user is simply told what a valid value looks like.
 
-A *kind* is a type of value, and each key of the inventory is declared with a kind (see `kinds.py`). Most classes here
-are kinds, and so are the constants at the end of the module. The simplest is `Text(expected, pattern, parse)`, whose
-arguments are a description, a regular expression and a `parse_…` function.
+A *kind* is an object that reads one type of value, and each key of the inventory is declared with a kind (see
+`kinds.py`). Most classes here are kinds, and so are the constants at the end of the module. The simplest is
+`Text(expected, pattern, parse)`, whose arguments are a description, a regular expression and a `parse_…` function.
 
-A kind's method `read` gets a YAML node, and `node.mark` is the node's line and column. `read` returns the value. If the
-value is invalid, `read` returns `INVALID` after reporting the error with `reader.error`, which itself returns
-`INVALID`.
+A kind's method `read` gets a YAML node, and returns the node's value. `node.mark` is the node's line and column. For an
+invalid value, `read` ends with `return reader.error(…)`, which records the error and returns the marker `INVALID`.
 """
 
 from __future__ import annotations
@@ -155,6 +154,8 @@ def parse_host_key(text: str) -> str:
     key_type, _, rest = text.strip().partition(" ")
     encoded = rest.split(" ", 1)[0]
     if key_type not in _KEY_TYPES:
+        # If a key type appears later in the text, this is probably a line from known_hosts, which begins with host
+        # names.
         if any(f" {known} " in f"{text} " for known in _KEY_TYPES):
             without_names = text.partition(" ")[2]
             raise Wrong("a host key must not contain host names", suggestion=without_names[:40] + "…")
@@ -184,6 +185,7 @@ def parse_jump(text: str) -> str:
 
 def parse_ssh_address(text: str) -> str:
     """Parse `host[:port]`, where the host may be any alias of an OpenSSH configuration."""
+    # Several colons without brackets can only be an IPv6 address without a port.
     if text.count(":") > 1 and not text.startswith("["):
         return parse_ip_address(text)
     match = re.fullmatch(r"(?:\[([^\]]+)\]|\w[\w.-]*)(?::([0-9]{1,5}))?", text, re.ASCII)
@@ -302,10 +304,10 @@ def _split_credentials(text: str | None) -> tuple[str | None, str | None]:
 
 
 class _File(ScalarKind):
-    """Base of the kinds whose text is the path of a file on the machine that runs mesosctl.
+    """The base class of the kinds that read the path of a file on the machine that runs mesosctl.
 
-    A relative path starts at the inventory's folder. `register_file` resolves the path. It also records that the
-    inventory depends on the file, because whoever copies the inventory needs that file too.
+    A relative path starts at the inventory's folder. `register_file` resolves the path. That function also records that
+    the inventory depends on the file, because whoever copies the inventory needs the file too.
     """
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
@@ -360,6 +362,7 @@ class FileContent(_File):
         except OSError as error:
             return reader.error(mark, f"{file} cannot be read: {error.strerror}")
         except (ValueError, Wrong):
+            # If the file should contain PEM certificates, the user may have supplied the binary DER format by mistake.
             if "PEM" in self.expected and _is_der(file):
                 import shlex
 
@@ -403,6 +406,7 @@ def extract_certificates(content: str) -> str:
     if not blocks:
         raise Wrong
 
+    # Converting each certificate to DER and back normalises its text, so that duplicates compare equal.
     pems = "".join(dict.fromkeys(ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(block)) for block in blocks))
     try:
         client_tls.create_context(ca_pem=pems)
