@@ -388,8 +388,8 @@ def finish_rotation(cluster: DeclaredCluster) -> None:
     """Record in the stored vault that the rotation is over, which means that no host accepts the old secrets."""
     state = ClusterState(cluster.state_dir)
     with lock_state_folder(state):
-        if present := read(state):
-            write(state, replace(present, rotating=False))
+        if stored := read(state):
+            write(state, replace(stored, rotating=False))
 
 
 def store_vault(cluster: DeclaredCluster) -> None:

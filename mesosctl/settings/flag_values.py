@@ -129,7 +129,9 @@ def load_mesos_flags(program: str) -> Mapping[str, str]:
 def load_marathon_flags() -> frozenset[str]:
     """Return the flag names of mesosctl's own Marathon, including `disable_NAME` for each boolean flag."""
     type_names = _read_catalogue("marathon")
-    return frozenset(type_names) | {f"disable_{name}" for name, kind in type_names.items() if kind == "boolean"}
+    return frozenset(type_names) | {
+        f"disable_{name}" for name, type_name in type_names.items() if type_name == "boolean"
+    }
 
 
 def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
@@ -147,8 +149,8 @@ def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[t
         return
 
     for line in Path(__file__).with_name("unsupported-flags.txt").read_text(encoding="utf-8").splitlines():
-        owner, flag, item, default, reason = line.split("\t")
-        if owner != program or flag not in flags:
+        listed_program, flag, item, default, reason = line.split("\t")
+        if listed_program != program or flag not in flags:
             continue
 
         value = flags[flag]
@@ -164,7 +166,7 @@ def find_unsupported_flags(program: str, flags: Mapping[str, str]) -> Iterator[t
 def _read_catalogue(program: str) -> Mapping[str, str]:
     """Return the type name of each flag in the file `PROGRAM-flags.txt`."""
     lines = Path(__file__).with_name(f"{program}-flags.txt").read_text(encoding="ascii").splitlines()
-    return {name: kind for name, _, kind in (line.partition(" ") for line in lines)}
+    return {name: type_name for name, _, type_name in (line.partition(" ") for line in lines)}
 
 
 class FlagValue(Free):
