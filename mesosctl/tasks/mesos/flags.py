@@ -53,7 +53,8 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     if mesos.quick_detection and cluster.can(Capability.QUICK_DETECTION):
         flags["quick_agent_detection"] = "true"
     if isinstance(cluster.distribution, MesosTarball):
-        # The tarball may have been built for another prefix, and would look for the web UI there.
+        # The tarball may have been built for another prefix. The master would then look for its web UI under that
+        # prefix.
         flags["webui_dir"] = f"{mesos.prefix}/share/mesos/webui"
 
     flags |= _high_availability_flags(cluster)
@@ -62,10 +63,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 
 def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
-    """Return the flags with which the masters elect their leader in ZooKeeper, or {} if there is no ZooKeeper.
-
-    The chapter "HA" of docs/install-guide.md describes these flags.
-    """
+    """Return the flags that make the masters elect their leader in ZooKeeper, or {} if there is no ZooKeeper."""
     if not _zookeeper_flag(cluster):
         return {}
 
@@ -76,10 +74,10 @@ def _high_availability_flags(cluster: Cluster) -> dict[str, str]:
 
 
 def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dict[str, str]:
-    """Return the flags of a host's agent. Flags that the inventory sets override the computed ones.
+    """Return the flags of a host's agent. Flags that the inventory sets override the computed flags.
 
-    `facts` are what the host has reported about itself. They are needed only for the sizes of its disks. Computed flags
-    with an empty value are left out.
+    `facts` are what the host has reported about itself. They are needed only for the sizes of the host's disks.
+    Computed flags with an empty value are left out.
     """
     mesos, agent = cluster.mesos, cluster.agent(host)
     flags = {
@@ -88,8 +86,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         "work_dir": agent.work_dir,
         "containerizers": ",".join(agent.containerizers),
         "port": str(mesos.agent.port),
-        # On a busy host, executors need more than the default of 2 seconds to reconnect to a restarted agent, and the
-        # agent would then kill their tasks. 15 seconds is the maximum that Mesos allows.
+        # The agent kills the tasks of executors that do not reconnect in time after the agent's restart. The default of
+        # 2 seconds is too short on a busy host. 15 seconds is the maximum that Mesos allows.
         "executor_reregistration_timeout": "15secs",
         **patience.agent_flags(cluster),
         "hostname": agent_hostname(cluster, host),
@@ -104,9 +102,10 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     if has_disks_or_domain and not cluster.can(Capability.RECONFIGURE_AGENTS):
         flags["reconfiguration_policy"] = "additive"
 
-    # If the agent has ever run without the flag `ip`, its running executors may know it by any of the host's addresses.
-    # It must then keep listening on all interfaces, and only advertise one address. `host.place` records this, together
-    # with how mesosctl has found the host's address. It is None if the inventory gives the address directly.
+    # `host.place` records how mesosctl has chosen the host's address. It is None if the inventory gives the address
+    # directly. `agent_listens_on_all` is true if the agent has ever run without the flag `ip`. The running executors
+    # may then know the agent by any of the host's addresses. So the agent must keep listening on all interfaces, and
+    # gets `advertise_ip` instead of `ip`.
     listens_on_all = host.place and host.place.agent_listens_on_all
     flags |= _address_flag(host, "advertise_ip" if listens_on_all else "ip", agent.flags)
     flags |= _agent_flags_of_distribution(cluster) | clusterd.build_agent_flags(cluster)
@@ -122,10 +121,11 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
 
 
 def _zookeeper_flag(cluster: Cluster) -> str:
-    """Return the flag value with which masters and agents find the leading master; "" if there is no ZooKeeper."""
+    """Return the flag value that tells masters and agents where ZooKeeper is, or "" if there is no ZooKeeper."""
     url = zookeeper_url(cluster, cluster.mesos.zk_path)
 
-    # Mesos reads a value `file://PATH` from that file, which keeps the login out of the environment.
+    # The URL may contain ZooKeeper's password, which should not be in the environment. Mesos reads the URL from a file
+    # if the flag has the value `file://PATH`.
     if url and cluster.zookeeper.credentials:
         return f"file://{configuration_directory(cluster)}/zk"
     return url
@@ -142,20 +142,18 @@ def _address_flag(host: Host, flag: str, inventory_flags: Mapping[str, str]) -> 
 
     Without this flag, a program advertises whatever its host name resolves to, which on Debian is 127.0.1.1.
 
-    The result is empty if the host's address is a DNS name. It is also empty if mesosctl has chosen the address
-    (`host.place`), but the inventory tells the program to find its own with `ip_discovery_command`.
+    The result is empty in two cases. In the first, the host's address is a DNS name. In the second, the inventory gives
+    no address (`host.place` is set), and sets `ip_discovery_command` so that the program finds its address itself.
     """
     is_discovered = host.place and "ip_discovery_command" in inventory_flags
     return {flag: host.address} if is_address(host.address) and not is_discovered else {}
 
 
 def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
-    """Return the agent flags that depend on which Mesos is installed. A flag that should be left out has the value
-    "".
-    """
+    """Return the agent flags that depend on which Mesos is installed. A flag that is not set has the value ""."""
     if isinstance(cluster.distribution, MesosTarball):
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
-    # The flags below exist only in the bundled runtime. Testing for one of its capabilities is enough to recognize it.
+    # The flags below exist only in the bundled runtime. Only that runtime has the capability `TASK_LIMITS`.
     if not cluster.can(Capability.TASK_LIMITS):
         return {}
 
@@ -225,7 +223,7 @@ def protects_zookeeper_root(cluster: Cluster) -> bool:
 
 
 def browser_flags(cluster: Cluster) -> dict[str, str]:
-    """Return the flag for the file that lists the addresses at which browsers may open the web UI.
+    """Return the flag `browser_hosts`. Its file lists the addresses that browsers may use for the web UI.
 
     Only the bundled programs know this flag.
     """
@@ -250,9 +248,9 @@ def login_flags(cluster: Cluster) -> dict[str, str]:
 
 
 def split_at(flags: Mapping[str, str], *names: str) -> tuple[dict[str, str], dict[str, str]]:
-    """Split `flags` in two: those before the first flag that is one of `names`, and the rest.
+    """Split `flags` in two, just before the first flag whose name is in `names`.
 
-    This is for templates that write some flags at fixed places, and the others before and after them.
+    This is for templates that write the flags in `names` at fixed places, between the two groups of other flags.
     """
     before = dict(takewhile(lambda flag: flag[0] not in names, flags.items()))
     return before, {name: value for name, value in flags.items() if name not in before}

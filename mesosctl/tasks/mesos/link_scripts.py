@@ -1,58 +1,57 @@
 """Shell fragments that symlink the files of an unpacked Mesos release into a prefix such as /usr/local.
 
-The module `package` joins the fragments into scripts, and fills them in with `str.format`. `{source}` is the release's
-directory, and `{prefix}` is the directory that gets the links. `{items}` are the glob patterns of the files to link,
-and `{folders}` are the subdirectories of the prefix that hold links. `{others}` is optional code that changes the
-listing in `DEFINE_WANTED`.
+The module `package` joins the fragments into scripts, and fills in these placeholders with `str.format`:
 
-The fragments call two shell functions that are already defined on the host. `parents` creates the missing directories
-above a path, and `ascend` removes those directories again once they are empty.
+    {source}    the release's directory
+    {prefix}    the directory that gets the links
+    {items}     glob patterns for the files to link, such as `bin/mesos*`
+    {folders}   the subdirectories of the prefix that hold links, such as `sbin bin lib`
+    {others}    optional code that adjusts the list of files to link: `NO_SCRIPTS` and `LINKED_LIBRARIES`
+
+The fragments call two shell functions that mesosctl defines in every script. `parents PATH` creates the missing
+directories above a path. `ascend - PATH` removes those directories again if they are empty. (The `-` fills in for a
+number that `ascend` uses only to report errors.)
 """
 
+# Defines `wanted`, which prints the files of the release that should have a link, as one relative path per line.
 DEFINE_WANTED = """\
 wanted() {{
 	cd {source}/ 2>/dev/null || return 0
 	ls -d {items} 2>/dev/null{others}
 }}
 """
-"""Defines `wanted`, which prints the files of the release that should have a link, one relative path a line."""
 
+# For `{others}`: makes `wanted` leave out Apache's start and stop scripts, which mesosctl replaces.
 NO_SCRIPTS = " | grep -vxE 'sbin/mesos-(daemon|start-[a-z]+|stop-[a-z]+)[.]sh'"
-"""A filter for `{others}` in `DEFINE_WANTED`. It leaves out Apache's start and stop scripts, which mesosctl
-replaces.
-"""
 
+# For `{others}`: makes `wanted` also print the libraries that `LINK_MISSING_LIBRARIES` has linked. Otherwise those
+# links would count as unwanted, and would be removed. `-ef` tests whether the path in the prefix leads to the release's
+# file.
 LINKED_LIBRARIES = """
 	for item in lib/*.so*; do
 		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
 	done"""
-"""An addition for `{others}` in `DEFINE_WANTED`.
 
-It makes `wanted` also print the libraries that `LINK_MISSING_LIBRARIES` has linked. Otherwise those links would count
-as unwanted, and would be removed.
-"""
-
+# Defines `placed`, which prints the existing links from the prefix into the release, as one relative path per line.
 DEFINE_PLACED = """\
 placed() {{
 	cd {prefix}/ 2>/dev/null || return 0
 	find {folders} -maxdepth 1 -lname '{source}/*' 2>/dev/null
 }}
 """
-"""Defines `placed`, which prints the existing links from the prefix into the release, one relative path a line."""
 
+# Deletes all links that `placed` prints.
 REMOVE_LINKS = """\
 placed | while read -r item; do rm {prefix}/"$item" && ascend - {prefix}/"$item"; done
 """
-"""Deletes all links that `placed` prints."""
 
+# Updates the linker's cache if the previous command succeeded. The linker finds libmesos.so only through that cache.
 REFRESH_LINKER_CACHE = """\
 [ $? = 0 ] && ldconfig
 """
-"""Updates the linker's cache if the previous command succeeded.
 
-The linker finds libmesos.so only through that cache.
-"""
-
+# Defines `lacking`, which prints on one line the libraries and symbol versions that Mesos' programs cannot find. `sed`
+# extracts the names from two messages of `ldd`: "LIBRARY => not found" and "version VERSION not found".
 DEFINE_LACKING = """\
 lacking() {{
 	ldd {prefix}/lib/libmesos.so {prefix}/sbin/mesos-agent {prefix}/sbin/mesos-master \\
@@ -61,8 +60,11 @@ lacking() {{
 		sort -u | tr '\\n' ' '
 }}
 """
-"""Defines `lacking`, which prints the libraries and symbol versions that Mesos' programs need and cannot find."""
 
+# Links the missing libraries from the release into the prefix. `supply` links one missing library, and fails if the
+# release contains none of the missing libraries. The loop repeats `supply`, because a newly linked library may need
+# another library. A library that the system already has is never linked, because the link would replace the system's
+# copy for all programs on the host.
 LINK_MISSING_LIBRARIES = """\
 supply() {{
 	for name in $(lacking); do
@@ -73,12 +75,8 @@ supply() {{
 }}
 while ldconfig && supply; do :; done
 """
-"""Links missing libraries from the release into the prefix, until the release has none of the missing libraries.
 
-The loop is needed because each library may need another. A library that the system already has is never linked, because
-the link would replace the system's copy for all programs on the host.
-"""
-
+# Creates a link for each file that `wanted` prints. Fails if something else already exists at a link's path.
 CREATE_LINKS = """\
 wanted | while read -r item; do
 	path={prefix}/$item
@@ -89,4 +87,3 @@ wanted | while read -r item; do
 	parents "$path" && ln -s {source}/"$item" "$path" || exit 1
 done
 """
-"""Creates a link for each file that `wanted` prints. It fails if something else already exists at that path."""

@@ -1,11 +1,12 @@
 """Builds the login files, which list the accounts that masters, agents and Marathon accept (their flag `--logins`).
 
-A *login* is an account: a name, a kind that determines its rights (see docs/access.md), and password hashes. The files
-hold no passwords. The programs reload a file when it changes, so adding or revoking a login restarts nothing.
+A *login* is an account. It has a name, password hashes, and a kind that determines its rights, such as `admin` or
+`agent`. The files hold no passwords. The programs reload a file when it changes, so adding or revoking a login restarts
+nothing.
 
 Only a secured cluster has these files, and only mesosctl's own implementation of Mesos and Marathon supports them. A
-cluster with Apache Mesos runs mesosctl's Marathon by default. There only Marathon gets a file, which gives the ingress
-(the load balancer) its own account, so that the ingress needs no administrator's password.
+cluster with Apache Mesos still runs mesosctl's Marathon by default. In such a cluster only Marathon gets a file. That
+file gives the ingress (the load balancer) an account, so that the ingress needs no administrator's password.
 
 Logins come from three places: the users of `mesosctl user`, the inventory's `mesos.authentication.credentials`, and the
 cluster's *vault*. The vault is the store of generated secrets. The passwords of agents and other programs are derived
@@ -34,7 +35,7 @@ FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Rol
 USERS = "users.json"
 """The name of the host's copy of the user list.
 
-Only mesosctl reads this file, to learn of users that operators have changed from other machines.
+Only mesosctl reads this file. From it, mesosctl learns about changes that operators have made on other machines.
 """
 
 
@@ -58,11 +59,11 @@ def flags(cluster: Cluster, role: Role) -> dict[str, str]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Return the desired state of a host's login files and user list. Files that the host does not need are removed.
 
-    These resources can be applied without the rest of the configuration, because they restart nothing.
+    mesosctl can write these files without the rest of Mesos' configuration, because a change to them restarts nothing.
     """
     # Earlier releases of mesosctl gave all agents one shared credential. `shared_login.accepted` says whether the
-    # masters should still accept that credential. If it is None, each master keeps its current setting, which is in its
-    # facts.
+    # masters should still accept that credential. None means that each master keeps its current setting, which the host
+    # has reported in `facts`.
     should_accept_shared = cluster.shared_login.accepted
     accepts_shared = facts.mesos.logins.accepts_shared if should_accept_shared is None else should_accept_shared
     users = _merge_with_host_users(cluster, facts.mesos.users) if are_used(cluster) else ()
@@ -76,6 +77,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     has_login_file = any(contents.values())
     contents[f"{configuration_directory(cluster)}/{USERS}"] = format_users(users) if users and has_login_file else ""
 
+    # For each login file, the service that must reload the file after a change.
     readers = {
         _path(cluster, program.role): (program.service,) for program in runtime_programs.ALL if program.role in FILES
     }
@@ -97,7 +99,7 @@ def _merge_with_host_users(cluster: Cluster, host_users: Users) -> Users:
 
 
 def is_reserved(cluster: Cluster, name: str) -> bool:
-    """Return whether a user cannot have this name, because the inventory or one of the cluster's programs uses it."""
+    """Return whether a name is unavailable for users, because it belongs to an inventory credential or to a program."""
     authentication = cluster.mesos.authentication
     marathon_user = cluster.marathon.flags.get("http_credentials", "").partition(":")[0]
     reserved_names = {
@@ -136,7 +138,8 @@ def metrics_credential(cluster: Cluster) -> tuple[str, str] | None:
 def agents_have_own_credentials(cluster: Cluster) -> bool:
     """Return whether each agent registers with its own credential, instead of a credential that all agents share.
 
-    Agents share a credential if the inventory itself decides who may register, by setting a password, ACLs or flags.
+    Agents keep sharing a credential if the inventory itself controls which agents may register. The inventory can do
+    that with its own password for agents, with ACLs, or with the masters' flags `acls` and `logins`.
     """
     authentication = cluster.mesos.authentication
     if not (authentication and are_used(cluster)):
@@ -167,7 +170,8 @@ def choose_login_kind(cluster: Cluster, principal: str) -> LoginKind:
     if principal in (AGENT, MARATHON) and is_generated(cluster, principal):
         return "agent" if principal == AGENT else "framework"
 
-    # Admin rights are restricted only in a secured cluster whose inventory lists `hardening.admin_credentials`.
+    # Every principal is an admin, except in a secured cluster whose inventory lists the admins in
+    # `hardening.admin_credentials`.
     is_admin = not cluster.vault or admins is None or principal in admins
     if principal == OPERATOR or is_admin:
         return "admin"
@@ -222,9 +226,9 @@ def _make_marathon_logins(cluster: Cluster) -> Iterator[LoginEntry]:
 def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
     """Yield the admin logins of a host's agent.
 
-    The `operator` account has a second password on each agent, which is derived for that agent's host alone. mesosctl
-    logs in to the agent with that password, and so never shows the agent the real operator password, which is valid
-    everywhere.
+    The real password of `OPERATOR` is valid in the whole cluster, so mesosctl never sends it to an agent. Instead,
+    `OPERATOR` has a second password on each agent, which is valid only on that host. mesosctl logs in with that second
+    password.
     """
     host_hashes = _make_derived_login(cluster, agent_principal(host.name), "agent").hashes
     for name, secret in admins_of_agents(cluster).items():
@@ -235,12 +239,13 @@ def _make_agent_logins(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:
 
 
 def _make_master_logins(cluster: Cluster, accepts_shared: bool) -> Iterator[LoginEntry]:
-    """Yield the masters' logins: the inventory's credentials, and each agent's own credential if agents have those.
+    """Yield the masters' logins: one for each of the inventory's credentials, and possibly one for each agent.
 
     The inventory's credentials need no hashes here. Masters read those passwords in clear text from `--credentials`,
     because libmesos authenticates with CRAM-MD5.
 
-    If agents have their own credentials, the shared login `AGENT` is left out, unless `accepts_shared` is true.
+    If agents have their own credentials, each agent gets a login. The shared login `AGENT` is then left out, unless
+    `accepts_shared` is true.
     """
     authentication = cluster.mesos.authentication
     assert authentication
@@ -268,7 +273,8 @@ def _make_derived_login(cluster: Cluster, name: str, kind: LoginKind, host: str 
 def _hash_credential(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]:
     """Return the hashes of a credential's password.
 
-    While a generated password is being rotated, there are two hashes: of the old and of the new password.
+    While a generated password is being rotated, the vault has two sets of passwords, called generations. The result
+    then has two hashes, for the old and the new password.
     """
     assert cluster.vault
     if not is_generated(cluster, principal):

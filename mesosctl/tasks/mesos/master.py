@@ -52,13 +52,13 @@ class MasterState:
     agents: int = 0
     """The number of agents that are registered and connected.
 
-    Only the leading master knows this field and the fields below.
+    Only the leading master reports this field and the fields below.
     """
     frameworks: int = 0
     tasks: int = 0
     """Tasks that are staging, starting or running."""
     drained: tuple[str, ...] = ()
-    """Names of agents that have no tasks and get none, because `mesosctl drain` was used on them."""
+    """Names of agents that `mesosctl drain` has emptied. They have no tasks, and get no new tasks."""
     draining: tuple[str, ...] = ()
     """Names of agents that are being drained: they get no new tasks, but may still be running old tasks."""
     cut_off: tuple[str, ...] = ()
@@ -68,7 +68,9 @@ class MasterState:
     subscribed: tuple[str, ...] | None = None
     """Names of the frameworks that are subscribed; None if the master does not say (before Mesos 1.9)."""
     set_aside: tuple[Problem, ...] = ()
-    """A problem for each record in the registry that the master cannot read. It skips ("sets aside") such records."""
+    """A problem for each record in the registry that the master cannot read, and has therefore skipped ("set
+    aside").
+    """
 
     @property
     def state(self) -> RoleState:
@@ -130,12 +132,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 def build_status_script(cluster: Cluster, host: Host) -> str:
     """Return the shell commands that query a host's master and print its state for `parse_status`.
 
-    A follower only reports which master it follows, because only the leader knows the agents, frameworks and tasks.
+    The commands use two of mesosctl's shell functions. `tell KEY VALUE` prints one value, and `metrics PATTERN` prints
+    the metrics in its input whose names match the pattern. `pack_output` compresses a response into one word.
 
-    The commands become part of a script that defines two shell functions: `tell KEY VALUE` prints a value, and `metrics
-    PATTERN` prints the matching metrics. In the first pattern below, `[sft]` selects the counts of slaves, frameworks
-    and tasks. `pack_output` compresses a command's output into one line.
+    Every master first prints whether it is the leader. A follower then prints only which master it follows. The leader
+    alone knows the agents, frameworks and tasks, so the leader prints:
+
+    1. the counts of agents, frameworks and tasks (`[sft]` matches `slaves_*`, `frameworks_*` and `tasks_*`),
+    2. for each framework, whether it is subscribed,
+    3. the list of agents,
+    4. the registry records that the master cannot read.
     """
+    # Only mesosctl's own master reports unreadable records. For any other master, run the shell's no-op `:`.
     set_aside_query = (
         pack_output(service.build_master_set_aside_query(cluster, host)) if cluster.can(Capability.SET_ASIDE) else ":"
     )
@@ -163,6 +171,7 @@ def parse_status(answer: PrintedValues) -> MasterState:
     # The metric is a fallback for when the list of agents is missing.
     connected_agents = sum(map(_is_connected, agents)) or int(metrics.get("master/slaves_active", 0))
 
+    # Draining an agent deactivates it. `drains` maps the name of each deactivated agent to the progress of its drain.
     deactivated = [agent for agent in agents if agent.get("deactivated")]
     drains = {str(agent.get("hostname")): agent.get("drain_info") or {} for agent in deactivated}
 
@@ -203,7 +212,7 @@ def unpack_agents(packed_response: str) -> list[dict[str, Any]]:
 
 
 def _list_subscribed_frameworks(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
-    """Return the names of the subscribed frameworks, or None if the master has no metrics for single frameworks.
+    """Return the names of the subscribed frameworks, or None if the master has no per-framework metrics.
 
     These metrics are named `master/frameworks/NAME/ID/subscribed`.
     """
@@ -220,6 +229,7 @@ def judge_masters(cluster: Cluster, hosts: Sequence[HostStatus]) -> MastersHealt
     if not statuses:
         return None
 
+    # Sort the masters into leaders, followers and missing hosts.
     election = classify_members(Role.MASTER, statuses)
     # `standings` maps each of a host's roles to what the role's service has reported, here a `MasterState`.
     leader_report = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
@@ -292,6 +302,8 @@ COMPONENT = Component(
     # `mesosctl reset` deletes the unpacked releases last, when nothing needs them any more.
     after_reset=lambda: [releases.build_removal_of_all_releases()],
     describe_open_access=_describe_open_access,
+    # How `status` examines the masters. `key` and `summary_key` are the fields of one master and of all masters in the
+    # JSON output.
     probe=Probe(
         title="Mesos",
         key="master",

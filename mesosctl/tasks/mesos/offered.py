@@ -40,8 +40,8 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
     def keep_current_size(name: str, megabytes: int) -> int:
         """Return `megabytes`, or the size that the agent offers now if that is larger.
 
-        The reported size of a ZFS or Btrfs file system varies over time. Following each decrease would change the flag,
-        and so restart the agent.
+        The reported size of a ZFS or Btrfs file system varies over time. If the flag changed with every decrease, the
+        agent would be restarted each time.
         """
         return max(megabytes, int(float(current_amounts.get(name, 0))))
 
@@ -61,9 +61,9 @@ def format_resources_flag(agent: MesosAgent, facts: Facts | None) -> str:
 
 
 def parse_amounts(text: str) -> dict[str, str]:
-    """Parse the flag, as JSON or as `name:value;…`, into the value of each resource by name.
+    """Parse the value of the flag `resources`, and return the amount of each resource by name.
 
-    A data disk gets a name like `disk (mount /mnt/db)`.
+    The value may be JSON, or have the form `name:value;…`. A data disk gets a name like `disk (mount /mnt/db)`.
     """
     try:
         return dict(map(parse_resource_json, json.loads(text)))
@@ -84,7 +84,7 @@ def parse_disk_path(name: str) -> str:
 
 
 def _compute_offered_megabytes(total: int) -> int:
-    """Return how many megabytes Mesos offers of a work_dir whose file system has `total` megabytes."""
+    """Return how many megabytes of the work_dir Mesos offers, if the file system has `total` megabytes."""
     return total - _MEGABYTES_KEPT_FOR_SYSTEM if total >= 2 * _MEGABYTES_KEPT_FOR_SYSTEM else total // 2
 
 

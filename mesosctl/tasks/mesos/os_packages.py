@@ -1,7 +1,7 @@
-"""Installs Mesos from apt or RPM packages, such as those of Clusterd, a fork of Apache Mesos.
+"""Installs Mesos from apt or RPM packages, such as the packages of Clusterd, a fork of Apache Mesos.
 
-The functions here do not touch the host. They return resources, which describe its desired state: the package
-repository, its signing key, and the packages.
+The functions here do not touch the host. They return resources, which are objects that describe the host's desired
+state: the package repository, its signing key, and the packages.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ def _build_apt_repository(cluster: Cluster, url: str, key_url: str) -> list[Reso
             install_signing_key(cluster, KEY_NAME, address=key_url, path=key_path, revert=revert, renews=True)
         )
 
-    # `render` fills in the template that has the same path as the file. When the file changes, `notify` marks apt's
+    # `render` looks up the template by the path of the file to write. When the file changes, `notify` marks apt's
     # package lists as outdated, so that the next installation runs `apt-get update` first.
     content = render(APT_SOURCE_FILE, address=url, gpg_key=key_path)
     return [*desired, File(path=APT_SOURCE_FILE, content=content, notify=("apt-lists",))]

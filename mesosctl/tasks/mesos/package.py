@@ -34,7 +34,10 @@ TITLE = "Mesos' programs"
 HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
-"""In a cluster with Apache Mesos, the symlink to the bundled release that runs Marathon and the ingress proxy."""
+"""The symlink to the bundled release, in a cluster with Apache Mesos.
+
+In such a cluster, the bundled release runs only Marathon and the ingress (the reverse proxy for apps).
+"""
 LINKER_CONFIG = "/etc/ld.so.conf.d/mesos.conf"
 """The file that tells the linker where libmesos.so is. Only Debian-based systems search /usr/local/lib by default."""
 
@@ -68,7 +71,7 @@ MARATHON_ALONE = MARATHON._replace(source=f"{MARATHON_RELEASE}/marathon")
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return everything that a host needs in order to have Mesos' programs, in the order in which it is applied."""
+    """Return the resources that install Mesos' programs on a host, in the order in which they must be applied."""
     if not runs_mesos(host):
         return []
     return [
@@ -81,7 +84,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 def bundled_release(cluster: Cluster) -> str:
-    """Return the path of the symlink to the release from which the cluster's bundled programs run."""
+    """Return the path of the symlink to the release that has the cluster's bundled programs."""
     return MARATHON_RELEASE if _has_apache_programs(cluster) else CURRENT
 
 
@@ -142,15 +145,16 @@ def _install_releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resour
     if isinstance(source, MesosTarball):
         tarball = Bundle(locate_tarball(cluster, source.file), source.sha256, source.version)
         return [*_install_release(tarball, CURRENT, services), *marathon_release]
-    # Mesos comes from OS packages or is preinstalled, so an earlier `current` link is removed.
+    # Mesos comes from OS packages or is preinstalled. Remove the symlink `current`, in case mesosctl has installed
+    # Mesos differently before.
     return [FileReverted(path=CURRENT, notify=services), *marathon_release]
 
 
 def _install_os_packages(cluster: Cluster, facts: Facts, *names: str) -> Packages:
     """Return the resource that installs packages from the repositories that the host already has.
 
-    These packages depend on no other resource. So `may_go_early` lets them join an earlier call of the package manager,
-    which saves time.
+    These packages depend on no other resource. So `may_go_early` lets mesosctl install them together with the packages
+    of an earlier resource, which saves a call of the package manager.
     """
     return Packages(
         names=names, manager=facts.package_manager, proxy=list_package_manager_variables(cluster), may_go_early=True
@@ -214,10 +218,13 @@ def _install_release(bundle: Bundle, link: str, services: tuple[str, ...], warm_
 def _link_release_part(
     part: ReleasePart, prefix: str, *, is_unpacked: bool, must_exist: bool, is_apache: bool = False
 ) -> Command:
-    """Return the resource that gives each file in one part of a release a link in `prefix`, and removes outdated links.
+    """Return the resource that links the files of one part of a release into `prefix`, and removes outdated links.
 
-    `is_unpacked` means that mesosctl has unpacked the release itself. Only then are the links removed when the resource
-    is reverted (undone). With `must_exist`, the resource fails if the release has none of these files.
+    The resource consists of shell scripts. `apply` runs if `check` fails, and `revert` runs when mesosctl uninstalls
+    the host.
+
+    `is_unpacked` means that mesosctl has unpacked the release itself. Only in that case does `revert` remove the links.
+    With `must_exist`, the resource fails if the release has none of these files.
 
     `is_apache` means that the release is Apache Mesos. Apache's start scripts then get no links, and the links from
     `_link_missing_libraries` are kept.
@@ -261,9 +268,10 @@ def _link_missing_libraries(prefix: str) -> Command:
 
 
 def build_link_removal(part: ReleasePart, folder: str) -> Command:
-    """Return a resource whose `revert` removes all links from `folder` into a release. Its `apply` never runs.
+    """Return the resource that removes all links from `folder` into a release, when mesosctl uninstalls the host.
 
-    `folder` is a `mesos.prefix` or a `marathon.home`.
+    `folder` is a `mesos.prefix` or a `marathon.home`. Uninstalling runs `revert` if `check` succeeds, which here means
+    that links exist. The resource has no other use, so `apply` never runs.
     """
     values = {"source": part.source, "prefix": sh(folder), "folders": part.folders}
     define_placed = link_scripts.DEFINE_PLACED.format(**values)

@@ -40,7 +40,8 @@ class Python(NamedTuple):
 def runs_mesos(host: Host) -> bool:
     """Return whether a host needs Mesos' programs or libraries.
 
-    A host that runs only Marathon needs them too, because even the original Marathon loads libmesos.
+    A host that runs only Marathon needs them too. The bundled Marathon is part of the runtime, and the original
+    Marathon loads libmesos.
     """
     return any(host.has(program.role) for program in runtime_programs.ALL)
 
@@ -48,9 +49,9 @@ def runs_mesos(host: Host) -> bool:
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Return whether mesosctl installs the bundled runtime on a host.
 
-    A cluster with another distribution of Mesos still uses the bundled Marathon and the bundled ingress (a reverse
-    proxy for apps). There are two exceptions: the operator has put another Marathon on the host, or the inventory's
-    tarball already contains the bundled runtime.
+    A cluster with another distribution of Mesos still needs the runtime on the hosts of Marathon and of the ingress (a
+    reverse proxy for apps). There are two exceptions. Either the operator has installed another Marathon on the host,
+    or the inventory's tarball of Mesos already contains the bundled runtime.
     """
     source = cluster.distribution
     if source == "bundled":
@@ -62,7 +63,7 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
 
 
 def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host runs a Marathon that the operator has put into `marathon.home`."""
+    """Return whether a host runs a Marathon that the operator has installed in `marathon.home`, without mesosctl."""
     may_have_own_marathon = cluster.mesos_kind is not MesosKind.BUNDLED and host.has(Role.MARATHON)
     return may_have_own_marathon and bool(facts.mesos.present.get("marathon"))
 
@@ -70,8 +71,8 @@ def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
 def choose_python(facts: Facts) -> Python | None:
     """Return the interpreter for the runtime, or None if no suitable Python is installed or available as an OS package.
 
-    The first installed interpreter that is new enough is preferred. If it comes from a known OS package, the result
-    names that package.
+    The first installed interpreter that is new enough is preferred. If that interpreter comes from a known OS package,
+    the result's `package` is set.
     """
     packaged = _find_packaged_python(facts)
     python = next(_list_usable_pythons(facts), None)
@@ -99,7 +100,7 @@ def find_python_warning(facts: Facts) -> tuple[str, str] | None:
 
 
 def platform_of(host: Host, facts: Facts) -> Platform | None:
-    """Return the platform (Python, CPU and libc) for which the bundled runtime must be packed for a host.
+    """Return the platform (Python, CPU and libc) of a host. mesosctl packs the bundled runtime for that platform.
 
     Return None if the host needs no runtime, or has no suitable Python. If the host's libc is unknown, an old glibc is
     assumed.

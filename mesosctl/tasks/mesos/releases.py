@@ -44,12 +44,12 @@ outdated() {{
 		while read -r release; do echo "$release/" | grep -qsFf - /proc/[0-9]*/cmdline || echo "$release"; done
 }}
 """
-_DELETE_RELEASE = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
-"""Deletes a release, and its line in the host's manifest, which lists what mesosctl has created.
 
-`remove_unpacked` deletes the release, `forget` deletes the line, and `ascend` deletes parent folders that have become
-empty. These shell functions are defined at the top of every script that mesosctl runs on a host.
-"""
+# Deletes a release, with three shell functions that mesosctl defines in every script. `remove_unpacked` deletes the
+# files. `forget` deletes the release's line from the host's manifest, which lists what mesosctl has created. `ascend`
+# deletes the parent folders that have become empty. The argument `-` fills in for a number that is used only to report
+# errors.
+_DELETE_RELEASE = """remove_unpacked {release} && forget - "created "{release} && ascend - {release}"""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -73,10 +73,12 @@ def remove_outdated_releases() -> Command:
 
 
 def build_removal_of_all_releases() -> Command:
-    """Return a resource whose `revert` deletes all releases. Its `apply` never runs.
+    """Return the resource that deletes all releases when mesosctl uninstalls the host.
 
-    The caller must first remove the symlinks that point into the releases.
+    Uninstalling runs `revert` if `check` succeeds, which here means that a release exists. The resource has no other
+    use, so `apply` never runs. The caller must first remove the symlinks from the prefix into the releases.
     """
+    # In the loop below, `$mark` is the path of a release's marker file, so `${mark%/*}` is the release's directory.
     delete_release = _DELETE_RELEASE.format(release="${mark%/*}")
     delete_links = "; ".join(_DELETE_RELEASE.format(release=link) for link in (CURRENT, MARATHON_RELEASE))
     return Command(

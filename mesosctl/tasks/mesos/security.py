@@ -1,14 +1,14 @@
 """Builds the files and flags for authentication, authorization and TLS of Mesos masters and agents.
 
 Credentials are JSON files with mode 0600, in the format that "Authentication" in Apache Mesos' documentation describes.
-A master gets all credentials of the inventory. An agent gets the credential with which it registers, and the
-credentials that its API accepts. The key with which an agent signs its executors' tokens is created on the agent's
-host, and never leaves that host.
+A master gets all credentials of the inventory. An agent gets its own credential for registering with the masters, and
+the credentials that its API accepts. An agent also has a key for signing its executors' tokens. That key is created on
+the agent's host, and never leaves the host.
 
 In a cluster with `secure: true`, mesosctl generates the secrets and keeps them in `cluster.vault`. One complete set of
 secrets is a *generation*. During a rotation the vault has two generations, and the first is in use.
 
-Such a cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.are_used`). A login
+A secured cluster also has *login files*, if it runs mesosctl's own implementation of Mesos (`logins.are_used`). A login
 file lists accounts with hashes of their passwords, and is reread without a restart.
 """
 
@@ -39,9 +39,9 @@ READ_BY = {
 }
 """For each file in the configuration directory, the services that read it when they start."""
 SEEDS = "seeds.json"
-"""The file on masters with the secrets from which the agents' passwords are derived.
+"""The masters' file with the seeds. A seed is the secret that the agents' passwords are derived from.
 
-No service reads it. `mesosctl recover secrets` uses it to restore a lost vault.
+No service reads the file. `mesosctl recover secrets` uses it to restore a lost vault.
 """
 REVOKED = "revoked-certificates"
 """The file with the fingerprints of removed hosts' certificates.
@@ -55,6 +55,7 @@ PUBLIC_FILES = frozenset({"ca.pem", REVOKED})
 DOWNGRADE = "LIBPROCESS_SSL_SUPPORT_DOWNGRADE"
 """The variable that makes a program accept plain HTTP as well as TLS, on the same port."""
 EXECUTOR_KEY = "executor_key"
+"""The file with an agent's key for signing executor tokens."""
 CIPHERS = ":".join(
     f"ECDHE-{key}-{cipher}"
     for cipher in ("AES128-GCM-SHA256", "AES256-GCM-SHA384", "AES128-SHA")
@@ -62,7 +63,8 @@ CIPHERS = ":".join(
 )
 """The TLS ciphers for Apache Mesos.
 
-Its default ciphers do not work with elliptic-curve keys, and Python accepts none of them.
+Apache Mesos' default ciphers do not work with elliptic-curve keys, and Python's TLS clients accept none of those
+ciphers.
 """
 
 
@@ -95,8 +97,8 @@ def _build_master_files(cluster: Cluster, authentication: Authentication) -> dic
     credentials = {**_select_operator_credentials(authentication), **authentication.credentials}  # operators come first
     vault = cluster.vault
     if logins.agents_have_own_credentials(cluster):
-        # `AGENT` is the credential that all agents shared before each got its own. It is kept in the login file
-        # instead, from which it can be removed without a restart.
+        # `AGENT` is the credential that all agents used to share. It is listed in the login file instead, so that
+        # mesosctl can later revoke it without restarting the masters.
         del credentials[AGENT]
     contents = {"credentials": _format_credentials_file(cluster, credentials)}
 
@@ -109,10 +111,10 @@ def _build_master_files(cluster: Cluster, authentication: Authentication) -> dic
 
 
 def _build_agent_files(cluster: Cluster, authentication: Authentication, host: Host) -> dict[str, str]:
-    """Return an agent's files: `credential`, with which it registers, and `http_credentials`, which its API accepts."""
+    """Return an agent's files: `credential` for registering with the masters, and `http_credentials` for its API."""
     principal = agent_principal(host.name)
     contents: dict[str, str] = {}
-    # The password that is derived for this host, one for each generation. Only clusters with login files have them.
+    # This host's own passwords, one for each generation. They exist only in a cluster with login files.
     passwords = cluster.vault.derive_passwords(principal) if cluster.vault and logins.are_used(cluster) else ()
 
     # Agents can be switched from one shared credential to their own credentials. `shared_login.agents` lists the hosts
@@ -124,10 +126,11 @@ def _build_agent_files(cluster: Cluster, authentication: Authentication, host: H
             _make_credential_entry(authentication.agents, authentication.credentials[authentication.agents])
         )
 
+    # The setting `operators` says which HTTP requests need a password: `none`, only changes, or `all`.
     if authentication.operators != "none":
-        # `operators` says which HTTP requests need a password. If the cluster has login files, the administrators are
-        # listed there. `http_credentials` then only lets the host read its own agent's metrics, with a password that no
-        # other agent accepts. Without login files, `http_credentials` holds the administrators' credentials.
+        # If the cluster has login files, those files list the administrators. `http_credentials` then has only an
+        # account for reading this agent's metrics, with a password that no other agent accepts. Without login files,
+        # `http_credentials` has the administrators' credentials.
         metrics_credentials = [{"principal": METRICS, "secret": password} for password in passwords]
         contents["http_credentials"] = (
             _dump_credentials(metrics_credentials)
@@ -159,14 +162,14 @@ def _format_credentials_file(cluster: Cluster, credentials: Mapping[str, Secret]
     """Return the content of a file of credentials.
 
     During a rotation, each principal with a generated password is listed twice, with its old and its new password.
-    Apache Mesos would accept only the last of the two entries, so its file has only the password in use.
+    Apache Mesos would accept only the second entry. So for Apache Mesos, the file has only the password in use.
     """
     vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
     entries = [_make_credential_entry(*credential) for credential in credentials.items()]
     generations_not_in_use = vault.generations[1:] if vault else ()
     for generation in generations_not_in_use:
-        # The order of the names is fixed. A vault that was recovered from the masters may store them in another order,
-        # and must still give the same file.
+        # Iterate over the names in a fixed order. A vault that was recovered from the masters may store the passwords
+        # in another order, but the file must stay the same.
         passwords = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
         entries += [{"principal": name, "secret": password} for name, password in passwords if name in credentials]
     return _dump_credentials(entries)
@@ -217,8 +220,8 @@ def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
 def _adjust_to_security_phase(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     """Return `flags`, adjusted to how far the cluster has been secured.
 
-    `cluster.moving` is true while an open cluster is being secured. The `authenticate_*` flags are then dropped, so
-    that credentials are accepted but not yet required.
+    `cluster.moving` is true while a running cluster is being switched to `secure: true`. The `authenticate_*` flags are
+    then dropped, so that credentials are accepted but not yet required.
 
     Once the cluster is secure, JSONP is turned off, because it lets other web sites read the API's responses.
     """
@@ -256,9 +259,9 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
         environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
-        # The certificate of a host whose address is a DNS name contains no IP address. So IP addresses can be verified
-        # only if every host's address is an IP address. It is enough to look at the masters, because mesosctl uses a
-        # DNS name for an agent only if it does so for a master too.
+        # IP addresses can be verified only if every certificate contains one. A host's certificate contains no IP
+        # address if the host's address is a DNS name. Only the masters are checked here, because mesosctl gives an
+        # agent a DNS name as its address only if a master also has a DNS name.
         masters = cluster.with_role(Role.MASTER)
         if masters and all(is_address(host.address) for host in masters):
             environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
@@ -266,10 +269,10 @@ def tls_variables(cluster: Cluster, directory: str) -> dict[str, str]:
 
 
 def build_executor_key_resource(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:
-    """Return the resource that creates an agent's key for signing executor tokens, unless the key exists.
+    """Return the shell commands that create an agent's key for signing executor tokens, unless the key exists.
 
     A change of `mesos.prefix` changes the key's path. The existing key is then copied to the new path, because running
-    executors hold tokens that were signed with it. On a host that needs no key, the resource removes the key.
+    executors hold tokens that were signed with that key. On a host that needs no key, the result removes the key.
     """
     path = f"{directory}/{EXECUTOR_KEY}"
     authentication = cluster.mesos.authentication
@@ -282,8 +285,9 @@ def build_executor_key_resource(cluster: Cluster, host: Host, directory: str, fa
     if has_moved:
         print_key = f"{{ cat {sh(current_flag.removeprefix('file://'))} 2>/dev/null || {print_key}; }}"
 
-    # `record` and `forget` add and delete a line in the host's manifest of what mesosctl has created. `ascend` deletes
-    # parent folders that have become empty.
+    # `record` and `forget` add and delete a line in the host's manifest, which lists what mesosctl has created.
+    # `ascend` deletes parent folders that have become empty. The argument `-` fills in for a number that is used only
+    # to report errors.
     file, manifest_line = sh(path), sh(f"created {path}")
     return FileCommand(
         name=f"key {path}",
